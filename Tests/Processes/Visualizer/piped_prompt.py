@@ -14,7 +14,7 @@ import time
 import urllib.request
 
 from playground_truth import Truth, Write
-from replay_facts import Facts
+from replay_tables import ReplayTables
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDCTL
@@ -136,7 +136,7 @@ class Prompt:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
             address, timeout=10 * PATIENCE
         ) as response:
-            return Facts(json.dumps(json.load(response)["replay"]))
+            return ReplayTables(json.dumps(json.load(response)["replay"]))
 
     def transaction(self, text, seconds=PATIENCE):
         """Gives the text to `etcdctl txn`, for the first member, and returns what it prints."""

@@ -64,8 +64,8 @@ def sentences(browser, text):
     shown = browser.evaluate("""(() => {
         const said = [], step = document.getElementById("step");
         viewer.go(0);
-        for (let before = -1; viewer.step !== before; step.click()) {
-            before = viewer.step;
+        for (let before = -1; viewer.event !== before; step.click()) {
+            before = viewer.event;
             said.push(document.querySelector(".event-text").textContent);
         }
         return said;
@@ -91,7 +91,7 @@ class Trace:
 
     def compare(self, browser, step):
         """Compares the members, logs and keys at a step of the first chapter. Returns how many entries it compared."""
-        events = browser.evaluate(f"""viewer.go({step}), viewer.pane.chapter.steps.slice(0, {step + 1})
+        events = browser.evaluate(f"""viewer.go({step}), viewer.pane.chapter.events.slice(0, {step + 1})
             .map((step) => [viewer.pane.recording.members[step.member], step.epoch, step.sequence])""")
         with open(self.path, "w") as file:
             file.writelines(self.lines[tuple(event)] + "\n" for event in events)

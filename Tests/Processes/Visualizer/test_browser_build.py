@@ -4,7 +4,7 @@ import os
 import re
 
 import pytest
-from replay_facts import DATA
+from replay_tables import DATA
 
 from harness.ui.cluster_page import ClusterPage, built_page
 from harness.ui.visualizer import demos, printed

@@ -732,7 +732,7 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
             .then((animation) => animation.chapter.tables.timers
             .filter((timer) => animation.runsOut(timer))
             .map((timer) =>
-                    timer.milliseconds - animation.timeOf(timer.endStep) + animation.timeOf(timer.startStep)))""")
+                    timer.milliseconds - animation.timeOf(timer.endEvent) + animation.timeOf(timer.startEvent)))""")
         assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), (
             f"{style}: the timers are wrong by {errors} ms"
         )
@@ -750,7 +750,7 @@ def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(bro
     # An hour of watching is 800 simulated seconds at the normal speed, and 4,000 at the highest.
     early, late = (
         browser.evaluate(f"""site.player.simulator.animation({run}, {time}).then((animation) =>
-        [site.player.simulator.bytes, animation.chapter.steps.length,
+        [site.player.simulator.bytes, animation.chapter.events.length,
          animation.scene({time}).members.map(({{ keys }}) => keys.length)])""")
         for time in (40_000, 4_000_000 if CHECKS_TIMING else 160_000)
     )

@@ -7,7 +7,7 @@ the arcs of a real cluster.
 import json
 
 import pytest
-from replay_facts import Facts
+from replay_tables import ReplayTables
 
 from harness.ui.visualizer import printed
 
@@ -27,21 +27,21 @@ def replay(events, directory):
     trace.write_text("".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events))
     page = directory / "replay.html"
     printed("replay", trace, "-o", page)
-    return Facts(page.read_text())
+    return ReplayTables(page.read_text())
 
 
-def last_timeout(facts):
+def last_timeout(tables):
     """The step in which the next leader's timer expires."""
-    return [step for step in facts["steps"] if step["event"] == "timeout-fired"][-1]
+    return [row for row in tables["events"] if row["kind"] == "timeout-fired"][-1]
 
 
-def expiring_timers(facts):
+def expiring_timers(tables):
     """The timers that are still drawn when that happens."""
-    timeout = last_timeout(facts)
+    timeout = last_timeout(tables)
     return [
         timer
-        for timer in facts["timers"]
-        if timer["member"] == timeout["member"] and timer["endStep"] == timeout["startStep"]
+        for timer in tables["timers"]
+        if timer["member"] == timeout["member"] and timer["endEvent"] == timeout["startEvent"]
     ]
 
 
@@ -64,10 +64,10 @@ def test_a_timer_lasts_10_to_19_of_the_recorded_ticks(events, tmp_path, tick):
     for event in events:
         if event["event"] == "member-started":
             event["tick_milliseconds"] = tick
-    facts = replay(events, tmp_path)
-    assert expiring_timers(facts)
-    assert all(10 * tick <= timer["milliseconds"] < 20 * tick for timer in facts["timers"])
-    assert all(timer["knownUntil"] == -1 for timer in facts["timers"])
+    tables = replay(events, tmp_path)
+    assert expiring_timers(tables)
+    assert all(10 * tick <= timer["milliseconds"] < 20 * tick for timer in tables["timers"])
+    assert all(timer["knownUntil"] == -1 for timer in tables["timers"])
 
 
 def test_a_trace_without_the_tick_length_has_no_timers(events, tmp_path):
@@ -78,13 +78,13 @@ def test_a_trace_without_the_tick_length_has_no_timers(events, tmp_path):
 
 def test_a_timer_that_an_early_election_shortens_is_not_drawn(events, tmp_path):
     replace_last_reply(events, event="leader-known", leader="0", term=2)
-    facts = replay(events, tmp_path)
-    assert facts["timers"] and expiring_timers(facts) == []
+    tables = replay(events, tmp_path)
+    assert tables["timers"] and expiring_timers(tables) == []
 
 
 def test_a_timer_is_only_known_until_heartbeats_are_missing_from_the_trace(events, tmp_path):
     # The marker has the time of the last event that was removed, so this one hides everything up to the timeout.
     marker = replace_last_reply(events, event="idle-removed")
     marker.update(first=marker["seq"], **{clock: last_timeout_event(events)[clock] for clock in ("wall", "mono")})
-    facts = replay(events, tmp_path)
-    assert 0 <= facts["timers"][0]["knownUntil"] < last_timeout(facts)["time"]
+    tables = replay(events, tmp_path)
+    assert 0 <= tables["timers"][0]["knownUntil"] < last_timeout(tables)["time"]

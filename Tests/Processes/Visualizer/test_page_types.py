@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 
 import pytest
-from replay_facts import DATA, decode_table
+from replay_tables import DATA, decode_table
 
 from harness.servers import CHECKOUT, work_directory
 from harness.ui.cluster_page import ClusterPage, built_page
@@ -34,7 +34,7 @@ def table_declaration(replay, type_name="Tables"):
     for name in chapter["tables"]:
         distinct = {re.sub(r"\d", "", str(row)): row for row in decode_table(chapter, name)}
         tables[name] = list(distinct.values())
-    assert tables["steps"], "the replay is empty"
+    assert tables["events"], "the replay is empty"
     return declaration("ReplayData", type_name, tables)
 
 

@@ -50,7 +50,7 @@ def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
             )
         trace = Trace(printed("demo", name, "--format", "ndjson"), os.path.join(diagram_directory(), "moment.ndjson"))
         for step in steps:
-            assert trace.compare(browser, min(step, browser.evaluate("viewer.pane.reader.lastStep"))) > 0, (
+            assert trace.compare(browser, min(step, browser.evaluate("viewer.pane.reader.lastEvent"))) > 0, (
                 f"{name}: no entry was compared"
             )
         replay_moments.request(browser, "demo", name, "--diagram")
@@ -89,7 +89,7 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
         assert "error" in browser.text("#notice"), "the notice"
         activate("last")
         activate("back", shift=True)
-        assert browser.evaluate("viewer.pane.reader.lastStep - viewer.step") == 1, "the distance from the end"
+        assert browser.evaluate("viewer.pane.reader.lastEvent - viewer.event") == 1, "the distance from the end"
         activate("first")
         browser.says("n1 starts (3.5.37)")
     browser.click('[data-episode="3"]')
@@ -139,10 +139,10 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     browser.press("[")
     # Collects where the first message in flight is in each frame, until the moment has passed its arrival.
     browser.evaluate("""void (window.watching = new Promise((done) => {
-        const places = new Set(), end = viewer.pane.currentStep.time + 3000;
+        const places = new Set(), end = viewer.pane.currentEvent.time + 3000;
         const look = () => {
             places.add(document.querySelector(".in-flight.vote circle")?.getAttribute("cx"));
-            viewer.pane.currentStep.time >= end ? done(places.size) : requestAnimationFrame(look);
+            viewer.pane.currentEvent.time >= end ? done(places.size) : requestAnimationFrame(look);
         };
         look();
     }))""")
@@ -155,10 +155,10 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     assert [browser.text("#play"), browser.evaluate("viewer.isPlaying")] == ["Play", False], "the state after a pause"
 
     # Playback stops by itself at the end.
-    browser.evaluate("viewer.go(viewer.pane.reader.lastStep - 60)")
+    browser.evaluate("viewer.go(viewer.pane.reader.lastEvent - 60)")
     browser.choose("#speed", "16")
     browser.click("#play")
-    browser.wait_for("viewer.speed === 16 && !viewer.isPlaying && !viewer.pane.filter.nextVisibleStep(viewer.step, 1)")
+    browser.wait_for("viewer.speed === 16 && !viewer.isPlaying && !viewer.pane.filter.nextVisibleEvent(viewer.event, 1)")
 
 
 def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
@@ -188,7 +188,7 @@ def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
     browser.press("Home")
     for _ in range(3):
         browser.press("ArrowRight")
-    assert browser.evaluate("viewer.step") == 3, "the step after three of any kind"
+    assert browser.evaluate("viewer.event") == 3, "the step after three of any kind"
     browser.press("a")
 
     # Searching for a key follows it, so stepping only visits its events.
@@ -245,7 +245,7 @@ def test_the_address_restores_the_page_without_the_network(browser):
 
     # Invalid settings in the URL are ignored.
     browser.evaluate("""location.hash = 'view="details"&event=2&side=7&zoom="a"&hiddenKinds={'""")
-    browser.wait_for("viewer.step === 1")
+    browser.wait_for("viewer.event === 1")
     assert browser.count(".column-header") == 3, "the members after a damaged address"
     assert "#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), (
         "the page uses the network"
@@ -316,7 +316,7 @@ def test_predictions_are_asked_before_their_answers_and_graded(browser):
     browser.press("End")
     browser.click(".question button:last-child")
     browser.press("End")
-    assert browser.evaluate("viewer.pane.reader.lastStep - viewer.step") == 0, "the distance from the end"
+    assert browser.evaluate("viewer.pane.reader.lastEvent - viewer.event") == 0, "the distance from the end"
 
 
 def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser):
@@ -379,7 +379,7 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
         run(*flags)
         server.stop()
     browser.show("restarts", "replay", "--from", traces)
-    views = browser.evaluate("""Array.from({ length: viewer.pane.reader.lastStep + 1 }, (_, step) => (viewer.go(step),
+    views = browser.evaluate("""Array.from({ length: viewer.pane.reader.lastEvent + 1 }, (_, step) => (viewer.go(step),
         [".keys", ".keys .key td:nth-child(2)"].map((part) => document.querySelector(part)?.innerText)))""")
 
     # Every step must show the value at its revision. Inside a gap that the page admits to, that's the last recorded

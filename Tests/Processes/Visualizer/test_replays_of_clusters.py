@@ -41,7 +41,7 @@ def open_recording(browser, size, events=0):
     for words in ("partitioned from", "replaces its log with the snapshot", ": add learner"):
         browser.search("text", words)
         assert words in browser.text(".event-text"), f"the replay has no event `{words}`"
-        entries += trace.compare(browser, browser.evaluate("viewer.step"))
+        entries += trace.compare(browser, browser.evaluate("viewer.event"))
         browser.keep_screenshot(f"{name}-{words.split()[-1]}")
     assert entries > 0, "no entry was compared"
     return directory, load_ms
@@ -53,7 +53,7 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
         browser.press("Home")
         browser.search("text", words)
         replay_moments.request(browser, "--from", directory, "--color", "never")
-    major = browser.evaluate("viewer.pane.chapter.steps.filter((step) => step.isMajor).map((step) => step.text)")
+    major = browser.evaluate("viewer.pane.chapter.events.filter((step) => step.isMajor).map((step) => step.text)")
     events = printed("timeline", "--details", "--from", directory, "--width", 500)
     assert [plain(words) for words in major] == replay_moments.timeline(events), "the sentences"
 
@@ -61,7 +61,7 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
     browser.press("Home")
     browser.search("text", "sends watcher")
     browser.search("text", "sends watcher")
-    browser.click(f'.keys [data-name="store {browser.evaluate("viewer.pane.currentStep.member")}"]')
+    browser.click(f'.keys [data-name="store {browser.evaluate("viewer.pane.currentEvent.member")}"]')
     assert browser.texts(".keys .key td")[1:4:2] + browser.texts(".keys .lease") == [
         "green",
         "abc",
@@ -119,5 +119,5 @@ def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
     assert (browser.evaluate(state), browser.count(".keys .key")) == before, "the state at the beginning of a chapter"
     browser.choose("#chapter", browser.texts("#chapter option")[0])
     browser.search("key", "end")
-    assert browser.evaluate("viewer.step") > STEPS_PER_CHAPTER, "a search does not continue in the next chapter"
+    assert browser.evaluate("viewer.event") > STEPS_PER_CHAPTER, "a search does not continue in the next chapter"
     print(f"it opens in {load_ms:.0f} ms, and the slowest moment takes {slowest_ms:.0f} ms")

@@ -23,7 +23,7 @@ from piped_prompt import Prompt, flat
 from plain_pictures import layout_problems, svg_texts
 from playground_truth import CLOCK_ERROR, named
 from recorded_clusters import read_events
-from replay_facts import Facts, poor_sentences
+from replay_tables import ReplayTables, poor_sentences
 from test_true_headlines import roles, settle, written
 from trace_polling import eventually
 
@@ -211,14 +211,14 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
         assert len(re.findall(r"watch \S+ --prefix", table)) == 1 and "was sent 3 changes" in table, (
             f"one watcher of the pods:\n{table}"
         )
-        facts = Facts(printed("replay", "--keys", "/registry/pods", *prompt.traces))
-        shown = {row["keys"] for row in facts["watchers"]} | {row["key"] for row in facts["revisions"]}
+        tables = ReplayTables(printed("replay", "--keys", "/registry/pods", *prompt.traces))
+        shown = {row["keys"] for row in tables["watchers"]} | {row["key"] for row in tables["revisions"]}
         assert len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}"
-        events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["text"]]
+        events = [step for step in tables["events"] if f"sends watcher {watcher} " in step["text"]]
         assert events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), (
             f"the causes of watch events: {events}"
         )
-        assert not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10])
+        assert not (poor := poor_sentences(tables["events"])), "\n".join(poor[:10])
 
         # Without it, the text has every key in full. An image may abbreviate them with "…", but each must still
         # identify exactly one stored key.
@@ -248,7 +248,7 @@ def test_all_sentences_of_all_demos_explain_something():
     assert (names := demos())
     for demo in names:
         page = printed("demo", demo, "--format", "html")
-        poor = poor_sentences(Facts(page)["steps"])
+        poor = poor_sentences(ReplayTables(page)["events"])
         assert not poor, f"{demo} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10])
 
 
@@ -425,10 +425,10 @@ def named_faults(reason):
     return [(kind, member) for kind, pattern in REASONS for member in re.findall(pattern, reason)]
 
 
-def check_replay(facts, prompt):
+def check_replay(tables, prompt):
     """Checks a replay's faults, roles, Raft logs, revisions and captions against what really happened."""
     truth = prompt.truth
-    steps = facts["steps"]
+    steps = tables["events"]
     begin = prompt.begin()
     leaders = truth.leaders()
     stored = {name: truth.stored(name)[0] for name in truth.names}
@@ -438,10 +438,10 @@ def check_replay(facts, prompt):
         step["wall"] = begin + step["time"] / 1e6
     check_times(steps, truth)
 
-    for row in facts["roles"]:
+    for row in tables["roles"]:
         name = row["member"]
         role = row["role"]
-        when = steps[row["startStep"]]["wall"]
+        when = steps[row["startEvent"]]["wall"]
         if role == "leader":
             check_leader(name, row["term"], truth, leaders)
         elif kind := {"down": "crash", "paused": "pause"}.get(role):
@@ -449,12 +449,12 @@ def check_replay(facts, prompt):
 
     # Without a snapshot, nothing was compacted, so a complete log starts at index 1.
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
-    for row in facts["logs"]:
+    for row in tables["logs"]:
         assert not row["isComplete"] or row["first"] == 1 or has_snapshots, (
             f"the log of {row['member']} does not begin at {row['first']}"
         )
         assert row["commit"] <= row["last"], (
-            f"a log seems to lack committed entries: {row} at `{steps[row['startStep']]['text']}`"
+            f"a log seems to lack committed entries: {row} at `{steps[row['startEvent']]['text']}`"
         )
 
     # An applied entry must be in a majority of the WALs.
@@ -465,7 +465,7 @@ def check_replay(facts, prompt):
         # Each member creates the entries of the first term itself, and may apply them before it has stored them.
         assert term == 1 or 2 * copies > len(stored), f"no majority has stored {index}@{term}"
 
-    for row in facts["revisions"]:
+    for row in tables["revisions"]:
         assert row["key"] in truth.keys and truth.allows(row["revision"], row["key"], row["value"]), (
             f"{row} is not in {truth.writes}"
         )
@@ -594,7 +594,7 @@ def random_run(seed, members):
             if not draws_during_faults:
                 check_diagrams(prompt, seed)
             prompt.type(f"replay {prompt.cli.directory}.html")
-            check_replay(Facts(pathlib.Path(f"{prompt.cli.directory}.html").read_text()), prompt)
+            check_replay(ReplayTables(pathlib.Path(f"{prompt.cli.directory}.html").read_text()), prompt)
         except AssertionError as error:
             raise AssertionError(f"after {prompt.history()}:\n{error}") from error
 

@@ -19,17 +19,17 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     {"Start.js", (const unsigned char[]){
         #embed "../../Page/ReplayPage/Start.js" suffix(, 0)
     }},
-    {"ChapterFacts.js", (const unsigned char[]){
-        #embed "../../Page/ReplayPage/Model/ChapterFacts.js" suffix(, 0)
+    {"ChapterRows.js", (const unsigned char[]){
+        #embed "../../Page/ReplayPage/Model/ChapterRows.js" suffix(, 0)
     }},
     {"Viewer.js", (const unsigned char[]){
         #embed "../../Page/ReplayPage/Controls/Viewer.js" suffix(, 0)
     }},
-    {"StepFilter.js", (const unsigned char[]){
-        #embed "../../Page/ReplayPage/Model/StepFilter.js" suffix(, 0)
+    {"EventFilter.js", (const unsigned char[]){
+        #embed "../../Page/ReplayPage/Model/EventFilter.js" suffix(, 0)
     }},
-    {"StepReader.js", (const unsigned char[]){
-        #embed "../../Page/ReplayPage/Model/StepReader.js" suffix(, 0)
+    {"EventReader.js", (const unsigned char[]){
+        #embed "../../Page/ReplayPage/Model/EventReader.js" suffix(, 0)
     }},
     {"HistoryPane.js", (const unsigned char[]){
         #embed "../../Page/ReplayPage/Views/Details/HistoryPane.js" suffix(, 0)

@@ -85,7 +85,7 @@ extension DiagramRequest {
             candidates = [closest ?? episode]
         }
         for candidate in candidates.reversed() {
-            if let repair = RepairEpisode(candidate, logs, run.phases) { return repair }
+            if let repair = RepairEpisode(candidate, logs, run.clusterStates) { return repair }
         }
         return nil
     }
@@ -197,7 +197,7 @@ extension [ElectionEpisode] {
     /// Returns the election that starts with the same event as `episode`, or failing that, at the closest time.
     func matching(_ episode: Episode, in history: CausalHistory) -> ElectionEpisode? {
         let firstEvent = episode.firstEvent(in: history)
-        if let exactMatch = first(where: { $0.stages[0].events[0] == firstEvent }) { return exactMatch }
+        if let exactMatch = first(where: { $0.firstEvent == firstEvent }) { return exactMatch }
         return self.min { abs($0.start - episode.start) < abs($1.start - episode.start) }
     }
 }

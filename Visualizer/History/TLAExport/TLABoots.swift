@@ -57,7 +57,7 @@ extension TLAExport {
         let changes = bootstrapChanges(after: event, through: started.commit)
         bootstrapMember(started, changes: changes, &member)
 
-        let tracedMembers = Set(history.lanes.filter { !$0.isInferred }.map(\.member))
+        let tracedMembers = Set(history.boots.filter { !$0.isInferred }.map(\.member))
         let initialVoters = changes.last?.configuration.voters ?? []
         for id in initialVoters where !tracedMembers.contains(id) && members[id] == nil {
             var untraced = MemberState(id)
@@ -92,7 +92,7 @@ extension TLAExport {
     /// Looks ahead for the membership changes that a member applies from its initial log, which ends at `lastIndex`.
     private func bootstrapChanges(after startEvent: Int, through lastIndex: LogIndex) -> [ConfigurationChanged] {
         var changes: [ConfigurationChanged] = []
-        let bootEnd = history.lanes[history.lane(of: startEvent)].events.upperBound
+        let bootEnd = history.boots[history.boot(of: startEvent)].events.upperBound
         for event in (startEvent..<bootEnd).dropFirst() {
             guard let change = history.payload(ConfigurationChanged.self, at: event) else { continue }
             if change.index > lastIndex { break }

@@ -97,7 +97,7 @@ package struct TLAExport: ~Copyable {
             if let changed = history.payload(ConfigurationChanged.self, at: event), changed.index > .zero {
                 configurations[changed.index] = changed.configuration
             } else if let transmission = history.payload(RaftMessageTransmitted.self, at: event) {
-                guard let sendEvent = history.event(transmission.sent, inLane: history.lane(of: event)) else {
+                guard let sendEvent = history.event(transmission.sent, inBoot: history.boot(of: event)) else {
                     continue
                 }
                 transmitted.insert(sendEvent)
@@ -119,7 +119,7 @@ package struct TLAExport: ~Copyable {
 
     /// Whether the history made up this event for a member that has no trace. We ignore those events, and reconstruct
     /// the member's steps by the specification's rules instead.
-    private func isInferred(_ event: Int) -> Bool { history.lanes[history.lane(of: event)].isInferred }
+    private func isInferred(_ event: Int) -> Bool { history.boots[history.boot(of: event)].isInferred }
 
     /// The send event that matches a receive event, or nil if the sender didn't record it.
     func recordedSend(of receiveEvent: Int) -> Int? {

@@ -7,7 +7,7 @@
 //     trace files           HistoryLoader         CausalHistory
 //     n1.ndjson  ----.                          .-->  Which event came before which?          CausalOrder.swift
 //     n2.ndjson  -----+-->  match messages,  ---+-->  What did each member know at a moment?  ConsistentCuts.swift
-//     n3.ndjson  ----'      order events        |-->  What happened to one request?           RequestPaths.swift
+//     n3.ndjson  ----'      order events        |-->  What happened to one request?           RequestEvents.swift
 //                                               '-->  Why did an event happen?                Causes.swift
 //
 // We can't just sort by timestamp, because clocks on different machines disagree. The causal order never depends on

@@ -15,8 +15,8 @@ struct ClusterOverview {
     let clusterID: String?
     /// The IDs of the voters in the latest configuration. Empty if no source lists them.
     let voterIDs: [String]
-    /// The last run of each member that has a leader, belongs to this cluster and is reachable, by member name.
-    let healthyRuns: [String: ProcessRun]
+    /// The last process of each member that has a leader, belongs to this cluster and is reachable, by member name.
+    let healthyProcesses: [String: LoggedProcess]
     /// The voters' names, sorted. Without a voter list, every member that a source mentions and that wasn't removed.
     let members: [String]
     let membersWithoutLogs: [String]
@@ -24,43 +24,43 @@ struct ClusterOverview {
     let hasMemberList: Bool
 
     init(_ evidence: Evidence) {
-        let lastRuns = evidence.lastRunByMember
+        let lastProcesses = evidence.lastProcessByMember
         let stores = evidence.stores.filter { !$0.cluster.isEmpty }
 
         // A misconfigured member may belong to another cluster. Go with the most common ID and ignore such members.
-        let reportedIDs = lastRuns.values.compactMap { $0.setting("cluster-id") } + stores.map(\.cluster)
+        let reportedIDs = lastProcesses.values.compactMap { $0.setting("cluster-id") } + stores.map(\.cluster)
         let clusterID = Self.mostCommon(of: reportedIDs)
-        let clusterRuns = lastRuns.values.filter { run in
-            let reportedID = run.setting("cluster-id")
+        let clusterProcesses = lastProcesses.values.filter { process in
+            let reportedID = process.setting("cluster-id")
             return reportedID == nil || reportedID == clusterID
         }
         self.clusterID = clusterID
 
         // A member replays old configurations at startup, so only one that has caught up knows the latest.
-        let caughtUpRuns = clusterRuns.filter { !$0[.leaderSeen].isEmpty || !$0[.status].isEmpty }
-        if let configuration = caughtUpRuns.flatMap({ $0[.configuration] }).sortedByTime.last {
+        let caughtUpProcesses = clusterProcesses.filter { !$0[.leaderSeen].isEmpty || !$0[.status].isEmpty }
+        if let configuration = caughtUpProcesses.flatMap({ $0[.configuration] }).sortedByTime.last {
             voterIDs = configuration.memberIDs(in: "voters")
         } else {
             voterIDs = stores.last { $0.cluster == clusterID }?.voters ?? []
         }
         members = voterIDs.isEmpty ? Self.mentionedMembers(in: evidence) : voterIDs.map(evidence.name(of:)).sorted()
-        membersWithoutLogs = members.filter { lastRuns[$0] == nil }
+        membersWithoutLogs = members.filter { lastProcesses[$0] == nil }
 
         // etcd logs the member list at startup, so logs that go back that far mention everyone.
-        let logsIncludeStartup = !lastRuns.isEmpty && lastRuns.values.allSatisfy { !$0[.launched].isEmpty }
+        let logsIncludeStartup = !lastProcesses.isEmpty && lastProcesses.values.allSatisfy { !$0[.launched].isEmpty }
         hasMemberList = !voterIDs.isEmpty || logsIncludeStartup
 
         // A killed member's log looks healthy to the last line, so also check that its peers can still reach it. Only
         // current members count as witnesses, because a removed one loses all its connections.
-        let witnesses = clusterRuns.filter { [members] in $0.isRunning && members.contains($0.member) }
-        let healthy = clusterRuns.filter { run in
-            run.hasLeader && !witnesses.contains { $0.hasLostContact(with: run) }
+        let witnesses = clusterProcesses.filter { [members] in $0.isRunning && members.contains($0.member) }
+        let healthy = clusterProcesses.filter { process in
+            process.hasLeader && !witnesses.contains { $0.hasLostContact(with: process) }
         }
-        healthyRuns = Dictionary(uniqueKeysWithValues: healthy.map { ($0.member, $0) })
+        healthyProcesses = Dictionary(uniqueKeysWithValues: healthy.map { ($0.member, $0) })
     }
 
     /// Whether we know all the members, and all of them are healthy.
-    var isHealthy: Bool { hasMemberList && members.allSatisfy { healthyRuns[$0] != nil } }
+    var isHealthy: Bool { hasMemberList && members.allSatisfy { healthyProcesses[$0] != nil } }
 
     /// What we'd still need in order to compare all members, worded for the report.
     var missingEvidence: [String] {
@@ -85,23 +85,23 @@ struct ClusterOverview {
     }
 }
 
-extension ProcessRun {
+extension LoggedProcess {
     /// etcd's peer health check repeats its last error once after a reconnect. We ignore it for this many seconds.
     private static let staleProbeSeconds = 5.0
 
     /// Whether its log ends without a shutdown or a fatal error. It may still have been killed.
-    var isRunning: Bool { exitError == nil && facts(of: [.stopping, .wasRemoved]).isEmpty }
+    var isRunning: Bool { exitError == nil && events(of: [.stopping, .wasRemoved]).isEmpty }
 
     /// Whether the process is running and has a leader at the end of its log.
     fileprivate var hasLeader: Bool {
-        guard isRunning, let last = facts(of: [.leaderSeen, .leaderLost, .campaign, .status]).last
+        guard isRunning, let last = events(of: [.leaderSeen, .leaderLost, .campaign, .status]).last
         else { return false }
         return last.kind == .leaderSeen || (last.kind == .status && !last.lacksLeader)
     }
 
     /// Whether this process's log ends with credible reports that `peer` is unreachable.
-    fileprivate func hasLostContact(with peer: ProcessRun) -> Bool {
-        let reports = facts(of: [.peerActive, .peerFailed]).filter { $0.peer == peer.id && $0.time >= peer.start }
+    fileprivate func hasLostContact(with peer: LoggedProcess) -> Bool {
+        let reports = events(of: [.peerActive, .peerFailed]).filter { $0.peer == peer.id && $0.time >= peer.start }
         let trailingFailures = reports.reversed().prefix { $0.kind == .peerFailed }
         guard let earliest = trailingFailures.last, let latest = trailingFailures.first else { return false }
 
@@ -116,12 +116,12 @@ extension ProcessRun {
 }
 
 extension Evidence {
-    var lastRunByMember: [String: ProcessRun] {
-        Dictionary(runs.map { ($0.member, $0) }) { _, later in later }
+    var lastProcessByMember: [String: LoggedProcess] {
+        Dictionary(processes.map { ($0.member, $0) }) { _, later in later }
     }
 }
 
-extension Fact {
+extension LoggedEvent {
     /// Parses a logged configuration's voter or learner list. Raft prints IDs in decimal, and we return them in hex.
     func memberIDs(in field: String) -> [String] {
         let decimalIDs = (self[field] ?? "").split(separator: " ")

@@ -28,11 +28,11 @@ struct ClusterStart {
     /// What the traces say about it. Nil unless they also have an earlier cluster to compare it with.
     let traced: RunCluster?
     /// The processes that began it, sorted by start time. Never empty.
-    let founders: [ProcessRun]
+    let founders: [LoggedProcess]
     /// The numbers of the clusters that its founders belonged to before.
     let predecessors: Set<Int>
     /// The last processes of the members that ended up in an older cluster.
-    let leftBehind: [ProcessRun]
+    let leftBehind: [LoggedProcess]
     private let evidence: Evidence
 
     /// Nil if the sources don't show the cluster's beginning.
@@ -46,32 +46,32 @@ struct ClusterStart {
         traced = cluster.traced?.number == 1 ? nil : cluster.traced
 
         // If the founders have new names, assume that their data came from the cluster before them.
-        let previousRuns = founders.compactMap { founder in
-            evidence.runs.last { $0.member == founder.member && $0.cluster < number && $0.start < founder.start }
+        let previousProcesses = founders.compactMap { founder in
+            evidence.processes.last { $0.member == founder.member && $0.cluster < number && $0.start < founder.start }
         }
-        predecessors = Set(previousRuns.isEmpty ? [number - 1] : previousRuns.map(\.cluster))
-        leftBehind = evidence.lastRunByMember.values.filter { $0.cluster < number }
+        predecessors = Set(previousProcesses.isEmpty ? [number - 1] : previousProcesses.map(\.cluster))
+        leftBehind = evidence.lastProcessByMember.values.filter { $0.cluster < number }
     }
 
     var time: Double { founders[0].start }
-    var timeOfDay: String { founders[0].facts[0].timeOfDay }
+    var timeOfDay: String { founders[0].events[0].timeOfDay }
     var names: String { founders.members.asEnglishList }
 
-    var hadLeader: Bool { runs.contains(where: \.hadLeader) }
+    var hadLeader: Bool { processes.contains(where: \.hadLeader) }
 
-    private var runs: [ProcessRun] { evidence.clusters[number].runs }
-    private var olderRuns: [ProcessRun] { evidence.runs.filter { $0.cluster < number } }
+    private var processes: [LoggedProcess] { evidence.clusters[number].processes }
+    private var olderProcesses: [LoggedProcess] { evidence.processes.filter { $0.cluster < number } }
 
-    /// Whether the fact is from the cluster that this one replaced. For a client's output, we can only go by the time.
-    func follows(_ fact: Fact) -> Bool {
-        guard let cluster = fact.cluster else { return fact.time < time }
-        return predecessors.contains(cluster) && fact.time < time
+    /// Whether the event is from the cluster that this one replaced. For a client's output, we can only go by the time.
+    func follows(_ event: LoggedEvent) -> Bool {
+        guard let cluster = event.cluster else { return event.time < time }
+        return predecessors.contains(cluster) && event.time < time
     }
 
     /// The lines that show how the founders started.
-    var citations: [[Fact]] {
-        let lines = founders.compactMap { run in
-            run.facts.first { $0["start"] != nil } ?? run[.raftStarted].first ?? run.facts.first
+    var citations: [[LoggedEvent]] {
+        let lines = founders.compactMap { process in
+            process.events.first { $0["start"] != nil } ?? process[.raftStarted].first ?? process.events.first
         }
         return [founders[0][.identified], lines, founders[0][.storeOpened].filter { $0["start"] == nil }]
     }
@@ -79,7 +79,7 @@ struct ClusterStart {
     // MARK: - What became of the old cluster
 
     /// The processes in older clusters that had a leader while this one did.
-    var rivals: [ProcessRun] {
+    var rivals: [LoggedProcess] {
         if let traced, traced.concurrentClusters.isEmpty { return [] }
         return evidence.rivals(ofCluster: number)
     }
@@ -89,14 +89,14 @@ struct ClusterStart {
         if let traced { return traced.isAbandoned }
         guard hadLeader else { return wasOutlived }
 
-        let end = runs.map(\.end).max() ?? time
-        let returned = olderRuns.filter { $0.start > end }
-        return Set(returned.members).isSuperset(of: runs.members)
+        let end = processes.map(\.end).max() ?? time
+        let returned = olderProcesses.filter { $0.start > end }
+        return Set(returned.members).isSuperset(of: processes.members)
     }
 
     /// Whether this cluster has none of the old one's members, which kept running. A restore drill looks like that.
     var isBesideOldCluster: Bool {
-        let sharesMembers = olderRuns.members.contains(where: runs.members.contains)
+        let sharesMembers = olderProcesses.members.contains(where: processes.members.contains)
         return !sharesMembers && !rivals.isEmpty
     }
 
@@ -107,7 +107,7 @@ struct ClusterStart {
         // Members that were themselves just restored are more likely part of the same, botched, recovery.
         let running = leftBehind.filter { $0.isRunning && $0.origin != .restored }
         return running.contains { old in
-            !evidence.clusters[old.cluster].runs.members.contains(where: runs.members.contains)
+            !evidence.clusters[old.cluster].processes.members.contains(where: processes.members.contains)
         }
     }
 
@@ -117,27 +117,27 @@ struct ClusterStart {
 
         // Every old member that we know of must have stopped, or have started again with other data. That goes
         // for all earlier clusters, because the one that this took over from may itself have been a drill.
-        let oldRuns = olderRuns.filter { predecessors.contains($0.cluster) }
-        let endedMembers = evidence.lastRunByMember.values.filter { $0.cluster >= number || !$0.isRunning }.members
-        let oldMembers = olderRuns.members + oldRuns.flatMap { $0.peers(in: evidence) }
+        let oldProcesses = olderProcesses.filter { predecessors.contains($0.cluster) }
+        let endedMembers = evidence.lastProcessByMember.values.filter { $0.cluster >= number || !$0.isRunning }.members
+        let oldMembers = olderProcesses.members + oldProcesses.flatMap { $0.peers(in: evidence) }
         if !oldMembers.allSatisfy(endedMembers.contains) { return true }
 
         // If the operator went back to the old directories, the logs may show no more than an ordinary restart.
-        let restarts = evidence.runs.filter { $0.origin == .kept && $0.start > time }
+        let restarts = evidence.processes.filter { $0.origin == .kept && $0.start > time }
         return restarts.contains { restart in
-            let oldRun = oldRuns.last { $0.member == restart.member }
-            return !founders.contains { $0 === restart } && oldRun?.mayHaveLeftData(for: restart) == true
+            let oldProcess = oldProcesses.last { $0.member == restart.member }
+            return !founders.contains { $0 === restart } && oldProcess?.mayHaveLeftData(for: restart) == true
         }
     }
 
     /// Whether an earlier cluster was still running after this one had begun.
     private var wasOutlived: Bool {
-        let wasTurnedAway = runs.contains { $0.exitError?.entry?.name == "restored-beside-old" }
-        return wasTurnedAway || olderRuns.contains { $0.end > time + Self.timeTolerance }
+        let wasTurnedAway = processes.contains { $0.exitError?.entry?.name == "restored-beside-old" }
+        return wasTurnedAway || olderProcesses.contains { $0.end > time + Self.timeTolerance }
     }
 }
 
-extension ProcessRun {
+extension LoggedProcess {
     /// The names of the members that this process was connected to, except those that it knows were removed.
     fileprivate func peers(in evidence: Evidence) -> [String] {
         let removedIDs = evidence[.memberRemoved].filter { $0.cluster == cluster }.map(\.peer)
@@ -145,14 +145,14 @@ extension ProcessRun {
     }
 
     /// Whether a later process can have started with the data that this one stopped with.
-    fileprivate func mayHaveLeftData(for later: ProcessRun) -> Bool {
+    fileprivate func mayHaveLeftData(for later: LoggedProcess) -> Bool {
         guard mayShareClusterID(with: later) else { return false }
         guard let finalRevision, let found = later.initialRevision else { return true }
         return finalRevision == found
     }
 }
 
-extension [ProcessRun] {
+extension [LoggedProcess] {
     /// The sorted names of these processes' members, without duplicates.
     var members: [String] { Set(map(\.member)).sorted() }
 }

@@ -41,12 +41,12 @@ package final class Diagnosis {
     /// What the checks found: the latest incident first, and within it causes before symptoms.
     package private(set) var findings: [Finding] = []
     /// For each member, when it started, lost a leader, campaigned and found a leader, in time order.
-    let leadershipHistory: [String: [Fact]]
+    let leadershipHistory: [String: [LoggedEvent]]
     let leaderlessIntervals: [LeaderlessInterval]
     let elections: [Election]
     /// The Unix timestamps, in whole seconds, that the findings so far account for.
     private var explainedSeconds: Set<Int> = []
-    /// The facts from the clusters with these numbers are accounted for, because a finding says they've ended.
+    /// The events from the clusters with these numbers are accounted for, because a finding says they've ended.
     private var endedClusters: Set<Int> = []
     /// The names of the catalog entries that a finding is about or cites.
     private var reportedEntries: Set<String> = []
@@ -171,7 +171,7 @@ package final class Diagnosis {
         findings.append(finding)
     }
 
-    /// Marks the finding's messages, and the time around the facts it cites, so that later checks skip them.
+    /// Marks the finding's messages, and the time around the events it cites, so that later checks skip them.
     private func markExplained(by finding: Finding) {
         reportedEntries.formUnion(finding.citations.joined().compactMap { $0.entry?.name })
         if let entry = finding.entry { reportedEntries.insert(entry.name) }
@@ -194,27 +194,31 @@ package final class Diagnosis {
 
     // MARK: - What's already accounted for
 
-    /// Whether this fact happened around the time of something that's already been reported, or in an old cluster.
-    func isExplained(_ fact: Fact) -> Bool { explainedSeconds.contains(Int(fact.time)) || isFromOldCluster(fact) }
-    func isFromOldCluster(_ fact: Fact) -> Bool { fact.cluster.map(endedClusters.contains) ?? false }
+    /// Whether this event happened around the time of something that's already been reported, or in an old cluster.
+    func isExplained(_ event: LoggedEvent) -> Bool {
+        explainedSeconds.contains(Int(event.time)) || isFromOldCluster(event)
+    }
+    func isFromOldCluster(_ event: LoggedEvent) -> Bool { event.cluster.map(endedClusters.contains) ?? false }
     func isReported(_ entry: KnownMessage) -> Bool { reportedEntries.contains(entry.name) }
     func isBlamed(_ member: String) -> Bool { findings.contains { $0.members.contains(member) } }
-    func unexplained(_ facts: [Fact]) -> [Fact] { facts.filter { !isExplained($0) } }
+    func unexplained(_ events: [LoggedEvent]) -> [LoggedEvent] { events.filter { !isExplained($0) } }
 
     /// Whether an operator stopped, started or removed a member, or transferred leadership, around this time.
-    func isPlanned(_ time: Double) -> Bool { isPlannedDisconnect(time) || !facts(.transfer, near: time).isEmpty }
+    func isPlanned(_ time: Double) -> Bool { isPlannedDisconnect(time) || !events(.transfer, near: time).isEmpty }
 
     /// Whether an operator did something around this time that closes connections. A transfer doesn't.
     func isPlannedDisconnect(_ time: Double) -> Bool {
-        let operations: [Fact.Kind] = [.stopping, .launched, .raftStarted, .memberRemoved]
-        if operations.contains(where: { !facts($0, near: time).isEmpty }) { return true }
+        let operations: [LoggedEvent.Kind] = [.stopping, .launched, .raftStarted, .memberRemoved]
+        if operations.contains(where: { !events($0, near: time).isEmpty }) { return true }
 
         // A member that is shutting down no longer knows its peers, and rejects them with this error.
-        return !facts(.peerFailed, near: time).mentioning("failed to find local node").isEmpty
+        return !events(.peerFailed, near: time).mentioning("failed to find local node").isEmpty
     }
 
     /// Looking back five seconds covers a failed transfer and the election after it.
-    private func facts(_ kind: Fact.Kind, near time: Double) -> [Fact] { evidence[kind].between(time - 5, time + 1) }
+    private func events(_ kind: LoggedEvent.Kind, near time: Double) -> [LoggedEvent] {
+        evidence[kind].between(time - 5, time + 1)
+    }
 
     // MARK: - Looking up evidence
 
@@ -223,10 +227,10 @@ package final class Diagnosis {
     var hasIncompleteTraces: Bool { evidence.areTracesComplete == false }
 
     /// The name of the other member that a log line is about.
-    func peer(of fact: Fact) -> String { evidence.name(of: fact.peer) }
+    func peer(of event: LoggedEvent) -> String { evidence.name(of: event.peer) }
 
     /// The lines in which other members report that they couldn't reach this one.
-    func connectionFailures(toReach member: String) -> [Fact] { connectionFailuresByPeer[member] ?? [] }
+    func connectionFailures(toReach member: String) -> [LoggedEvent] { connectionFailuresByPeer[member] ?? [] }
 
     /// The data directories whose databases could be read in full. Excludes snapshots.
     var intactDataDirectories: [StoredData] {

@@ -4,7 +4,7 @@
 // evidence for the hypothesis, the evidence against it and what's missing, and we rate them all on the same scale:
 //
 //     a source states the cause      certain      Missing evidence lowers the rating by one level,
-//     several facts point to it      likely       and so does counterevidence.
+//     several events point to it     likely       and so does counterevidence.
 //     it's only a symptom            possible
 //
 // Several checks can detect the same fault, and one check can detect it on several members. Such findings are merged,
@@ -68,10 +68,10 @@ package struct Finding {
     let events: [String]
     /// What the user might suspect but can rule out. May be empty.
     var notAtFault: String
-    /// The supporting facts, in nonempty groups of similar ones. The report quotes each group's first fact.
-    private(set) var citations: [[Fact]]
+    /// The supporting events, in nonempty groups of similar ones. The report quotes each group's first event.
+    private(set) var citations: [[LoggedEvent]]
     let basis: Basis
-    let counterevidence: [Fact]
+    let counterevidence: [LoggedEvent]
     /// The sources that would confirm or refute the finding.
     var missingEvidence: [String]
     /// Advice that is harmless to follow.
@@ -90,13 +90,13 @@ package struct Finding {
 
     init(
         _ title: String, about members: [String] = [], explanation: String, events: [String] = [],
-        notAtFault: String = "", citations: [[Fact]], basis: Basis, counterevidence: [Fact] = [],
+        notAtFault: String = "", citations: [[LoggedEvent]], basis: Basis, counterevidence: [LoggedEvent] = [],
         missingEvidence: [String] = [],
         steps: [Advice] = [], remedy: Remedy? = nil, entry: KnownMessage? = nil, topic: MessageTopic? = nil,
         fault: Fault? = nil, endTime: Double? = nil
     ) {
         // A real member name keeps its case at the start of a title, but our stand-in for a name is ordinary English.
-        let needsCapital = title.hasPrefix(ProcessRun.unnamedMember)
+        let needsCapital = title.hasPrefix(LoggedProcess.unnamedMember)
         self.title = needsCapital ? title.prefix(1).uppercased() + title.dropFirst() : title
         self.members = members
         self.explanation = explanation
@@ -175,7 +175,7 @@ package struct Finding {
         return fault != nil && fault == other.fault && isAboutUnnamedMember == other.isAboutUnnamedMember
     }
 
-    private var isAboutUnnamedMember: Bool { members.contains(ProcessRun.unnamedMember) }
+    private var isAboutUnnamedMember: Bool { members.contains(LoggedProcess.unnamedMember) }
 
     /// Returns this finding with the other's members, titles and first citation added.
     private func absorbing(_ other: Finding) -> Finding {
@@ -189,5 +189,5 @@ package struct Finding {
     }
 }
 
-/// Wraps an optional fact as a citation. Nil gives an empty one, which `Finding` drops.
-func citation(_ fact: Fact?) -> [Fact] { fact.map { [$0] } ?? [] }
+/// Wraps an optional event as a citation. Nil gives an empty one, which `Finding` drops.
+func citation(_ event: LoggedEvent?) -> [LoggedEvent] { event.map { [$0] } ?? [] }

@@ -5,7 +5,7 @@
 import Evidence
 import GoText
 
-extension Fact {
+extension LoggedEvent {
     /// When the reported operation or interval began, in seconds since 1970.
     var start: Double { time - seconds }
     var timeOfDay: String { time > 0 ? Timestamp(seconds: time).timeOfDay : "an unknown time" }

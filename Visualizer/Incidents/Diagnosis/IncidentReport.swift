@@ -18,8 +18,8 @@ package struct IncidentReport {
     }
 
     private var blocks: [Block] = []
-    /// The facts that `cite` has quoted so far.
-    private(set) var quotedFacts: [Fact] = []
+    /// The events that `cite` has quoted so far.
+    private(set) var quotedEvents: [LoggedEvent] = []
 
     // MARK: - Adding content
 
@@ -33,10 +33,11 @@ package struct IncidentReport {
         blocks.append(.item(line: Typography.printable(line), details: Typography.printable(withoutTabs)))
     }
 
-    /// Quotes the first of `facts` with its location, time and member, and counts the rest. There must be at least one.
-    mutating func cite(_ facts: [Fact], label: String = "") {
-        let first = facts[0]
-        let last = facts[facts.count - 1]
+    /// Quotes the first of `events` with its location, time and member, and counts the rest. There must be at least
+    /// one.
+    mutating func cite(_ events: [LoggedEvent], label: String = "") {
+        let first = events[0]
+        let last = events[events.count - 1]
 
         let lineNumber = first.line > 0 ? ":\(first.line)" : ""
         var columns = [label + first.file + lineNumber]
@@ -45,13 +46,13 @@ package struct IncidentReport {
             columns.append(isLowerBound ? "after " + first.timeOfDay : first.timeOfDay)
         }
         columns.append(first.member)
-        if facts.count > 1 {
+        if events.count > 1 {
             let until = last.timeOfDay == first.timeOfDay ? "" : " until \(last.timeOfDay)"
-            columns.append("(and \(facts.count - 1) more\(until))")
+            columns.append("(and \(events.count - 1) more\(until))")
         }
 
         item(columns.filter { !$0.isEmpty }.joined(separator: "  "), details: first.quote)
-        quotedFacts.append(first)
+        quotedEvents.append(first)
     }
 
     // MARK: - Rendering

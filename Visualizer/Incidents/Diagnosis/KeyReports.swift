@@ -76,13 +76,13 @@ extension Diagnosis {
         } else {
             // Every member traces the same change, so keep one for each revision of each cluster.
             let groups = tracedChanges.grouped { "\($0.cluster ?? 0) \($0["revision"] ?? "")" }
-            let distinctChanges = groups.map { $0.facts[0] }
+            let distinctChanges = groups.map { $0.events[0] }
             timedChanges = distinctChanges + timedChanges
             if timedChanges.isEmpty { report.paragraph("No source shows a change to this key.") }
         }
 
         if !timedChanges.isEmpty { report.heading("TIMESTAMPED CHANGES") }
-        for fact in timedChanges.sortedByTime { report.cite([fact]) }
+        for event in timedChanges.sortedByTime { report.cite([event]) }
 
         report.heading("NOT SEEN")
         if let store {
@@ -101,7 +101,7 @@ extension Diagnosis {
     }
 
     /// The slow request warnings and shell commands that wrote or deleted `key`.
-    private func loggedWrites(toKey key: String) -> [Fact] {
+    private func loggedWrites(toKey key: String) -> [LoggedEvent] {
         let slowRequests = (evidence[.slowRequest] + evidence[.slowCall]).mentioning("key:\\\"\(key)\\\"")
         let slowWrites = slowRequests.mentioning("put:", "delete_range:", "KV/Put", "KV/Txn", "KV/Delete")
         let commands = evidence[.command].filter {
@@ -111,7 +111,7 @@ extension Diagnosis {
     }
 
     private func addRevisions(
-        ofKey key: String, in store: StoredData, tracedChanges: [Fact], to report: inout IncidentReport
+        ofKey key: String, in store: StoredData, tracedChanges: [LoggedEvent], to report: inout IncidentReport
     ) {
         let changes = store.changes.filter { $0.key == key }
         let requests = store.requestsByRevision(ofKey: key)

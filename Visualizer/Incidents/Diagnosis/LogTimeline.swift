@@ -38,8 +38,8 @@ extension Evidence {
     private static let maxClockSkew = 0.5
 
     /// Whether any log has timestamps to draw a timeline from.
-    package var hasTimeline: Bool { !timedRuns.isEmpty }
-    private var timedRuns: [ProcessRun] { runs.filter { $0.start > 0 } }
+    package var hasTimeline: Bool { !timedProcesses.isEmpty }
+    private var timedProcesses: [LoggedProcess] { processes.filter { $0.start > 0 } }
 
     /// Builds a timeline that covers all the logs, or only `window` (in seconds since 1970).
     package func timeline(_ filter: Filter, window: ClosedRange<Double>? = nil) throws(DiagramError) -> Timeline {
@@ -52,12 +52,12 @@ extension Evidence {
             names[id] = name
         }
 
-        let start = window?.lowerBound ?? timedRuns.map(\.start).min() ?? 0
-        let end = window?.upperBound ?? timedRuns.map(\.end).max() ?? 0
+        let start = window?.lowerBound ?? timedProcesses.map(\.start).min() ?? 0
+        let end = window?.upperBound ?? timedProcesses.map(\.end).max() ?? 0
         let hasTimestamps = start > 0
-        let phases = hasTimestamps ? phases(from: start, to: end, ids: ids) : []
+        let clusterStates = hasTimestamps ? clusterStates(from: start, to: end, ids: ids) : []
         let midnight = moment(start) / Self.nanosecondsPerDay * Self.nanosecondsPerDay
-        var timeline = try Timeline(phases, MemberNames(names), filter, midnight: midnight)
+        var timeline = try Timeline(clusterStates, MemberNames(names), filter, midnight: midnight)
 
         let lossesByPeer = unexpectedDisconnects.mentioning("became inactive").grouped { name(of: $0.peer) }
         for (peer, losses) in lossesByPeer where ids[peer] != nil {
@@ -90,7 +90,7 @@ extension Evidence {
     }
 
     /// The peer connection failures, except those around the time that either end shut down.
-    private var unexpectedDisconnects: [Fact] {
+    private var unexpectedDisconnects: [LoggedEvent] {
         let shutdowns = (self[.stopping] + self[.wasRemoved]).sortedByTime
         return self[.peerFailed].filter { failure in
             let nearbyShutdowns = shutdowns.between(failure.time - Self.shutdownSeconds, failure.time + 1)
@@ -100,8 +100,8 @@ extension Evidence {
 
     /// Whether every member that saw a leader logged some election at about the same time as its first witness.
     private var doClocksAgree: Bool {
-        let reportsByTerm = self[.leaderSeen].grouped { fact in fact["term"].map { "\(fact.cluster ?? 0) \($0)" } }
-            .map(\.facts)
+        let reportsByTerm = self[.leaderSeen].grouped { event in event["term"].map { "\(event.cluster ?? 0) \($0)" } }
+            .map(\.events)
         let sharedElections = reportsByTerm.filter { $0.members.count > 1 }
         let timelyReports = sharedElections.flatMap { reports in
             reports.between(reports[0].time, reports[0].time + Self.maxClockSkew)
@@ -109,88 +109,93 @@ extension Evidence {
         return timelyReports.members == self[.leaderSeen].members
     }
 
-    /// Divides the time from `start` to `end` into phases: intervals in which no member's state changes.
-    private func phases(from start: Double, to end: Double, ids: [String: MemberID]) -> [Interval<Phase>] {
+    /// Divides the time from `start` to `end` into cluster states.
+    private func clusterStates(from start: Double, to end: Double, ids: [String: MemberID]) -> [Interval<ClusterState>]
+    {
         let disconnects = unexpectedDisconnects
         let doClocksAgree = doClocksAgree
-        let changes = timedRuns.flatMap { stateChanges(of: $0, ids: ids, disconnects: disconnects) }
+        let changes = timedProcesses.flatMap { stateChanges(of: $0, ids: ids, disconnects: disconnects) }
         let membersWithoutLogs = Set(ids.values).subtracting(changes.map(\.member))
 
         // Start with every member's state unknown, and replay the changes in time order.
-        var current = Phase()
+        var current = ClusterState()
         for member in ids.values { current.members[member] = MemberState(.unknown) }
-        var phases = [Interval(moment(start), moment(end), current)]
+        var clusterStates = [Interval(moment(start), moment(end), current)]
         for change in changes.sorted(by: { $0.time < $1.time }) where change.time <= end {
             current.members[change.member] = change.state
 
-            // Draw conclusions on a copy, so that they don't carry over into the next phase.
-            var phase = current
-            if phase.lacksLeader(comparingLogs: doClocksAgree), !mayOldClusterServe(in: phase, at: change.time) {
-                phase.outage = .noQuorum
+            // Draw conclusions on a copy, so that they don't carry over into the next cluster state.
+            var clusterState = current
+            if clusterState.lacksLeader(comparingLogs: doClocksAgree),
+                !mayOldClusterServe(in: clusterState, at: change.time)
+            {
+                clusterState.outage = .noQuorum
             }
-            phase.inferLeader(among: Array(membersWithoutLogs))
+            clusterState.inferLeader(among: Array(membersWithoutLogs))
 
-            // A change before the window replaces the initial phase. A later one ends the previous phase.
+            // A change before the window replaces the initial cluster state. A later one ends the previous one.
             if change.time <= start {
-                phases.removeAll()
+                clusterStates.removeAll()
             } else {
-                phases[phases.count - 1].end = moment(change.time)
+                clusterStates[clusterStates.count - 1].end = moment(change.time)
             }
-            phases.append(Interval(moment(max(start, change.time)), moment(end), phase))
+            clusterStates.append(Interval(moment(max(start, change.time)), moment(end), clusterState))
         }
 
-        // Merge neighboring phases that turned out to be equal.
-        return phases.joined { $0 }
+        // Merge neighboring cluster states that turned out to be equal.
+        return clusterStates.joined { $0 }
     }
 
     /// Whether the members that lack a leader are in a new cluster, such as a drill, while an old one may be serving.
-    private func mayOldClusterServe(in phase: Phase, at time: Double) -> Bool {
-        guard let newest = phase.members.values.filter(\.isUp).map(\.cluster).max() else { return false }
+    private func mayOldClusterServe(in clusterState: ClusterState, at time: Double) -> Bool {
+        guard let newest = clusterState.members.values.filter(\.isUp).map(\.cluster).max() else { return false }
 
         // A drill can reuse the old members' names and so take over their lanes, but their logs go on.
-        if timedRuns.contains(where: { $0.cluster < newest && $0.hadLeader && $0.start < time && time < $0.end }) {
+        if timedProcesses.contains(where: { $0.cluster < newest && $0.hadLeader && $0.start < time && time < $0.end }) {
             return true
         }
-        let oldMembers = phase.members.values.filter { $0.cluster < newest }
+        let oldMembers = clusterState.members.values.filter { $0.cluster < newest }
         return oldMembers.contains { $0.leads || $0.presence == .unknown }
     }
 
     /// The states that one process went through, in time order.
-    private func stateChanges(of run: ProcessRun, ids: [String: MemberID], disconnects: [Fact]) -> [StateChange] {
+    private func stateChanges(of process: LoggedProcess, ids: [String: MemberID], disconnects: [LoggedEvent])
+        -> [StateChange]
+    {
         var changes: [StateChange] = []
         func record(_ state: MemberState, at time: Double) {
             var state = state
-            state.cluster = run.cluster
-            changes.append(StateChange(time: time, member: ids[run.member] ?? .none, state: state))
+            state.cluster = process.cluster
+            changes.append(StateChange(time: time, member: ids[process.member] ?? .none, state: state))
         }
 
         // If the log's beginning was rotated away, we don't know the role until it next changes.
-        var state = MemberState(run[.launched].isEmpty ? .unknown : .running)
-        record(state, at: run.start)
-        for fact in run.facts(of: [.leaderSeen, .leaderLost, .campaign, .steppedDown]) {
+        var state = MemberState(process[.launched].isEmpty ? .unknown : .running)
+        record(state, at: process.start)
+        for event in process.events(of: [.leaderSeen, .leaderLost, .campaign, .steppedDown]) {
             state.presence = .running
-            if let term = fact.number("term") { state.term = Term(rawValue: UInt64(clamping: term)) }
-            if fact.kind == .leaderSeen {
-                let leaderName = fact.peer == run.id ? run.member : name(of: fact.peer)
+            if let term = event.number("term") { state.term = Term(rawValue: UInt64(clamping: term)) }
+            if event.kind == .leaderSeen {
+                let leaderName = event.peer == process.id ? process.member : name(of: event.peer)
                 state.leader = ids[leaderName] ?? .none
             } else {
                 state.leader = .none
             }
-            state.role = state.leader == ids[run.member] ? .leader : .follower
-            record(state, at: fact.time)
+            state.role = state.leader == ids[process.member] ? .leader : .follower
+            record(state, at: event.time)
         }
 
-        if !run[.wasRemoved].isEmpty {
-            record(MemberState(.removed), at: run.end)
-        } else if run.exitError != nil {
-            record(MemberState(.crashed), at: run.end)
-        } else if !run[.stopping].isEmpty {
-            record(MemberState(.stopped), at: run.end)
+        if !process[.wasRemoved].isEmpty {
+            record(MemberState(.removed), at: process.end)
+        } else if process.exitError != nil {
+            record(MemberState(.crashed), at: process.end)
+        } else if !process[.stopping].isEmpty {
+            record(MemberState(.stopped), at: process.end)
         } else {
             // The log just ends, so assume that the process carried on until something suggests otherwise.
             state.isInferred = state.isUp
-            record(state, at: run.end)
-            if let time = endOfInferredState(of: run, lastTerm: state.term, disconnects: disconnects) {
+            record(state, at: process.end)
+            if let time = endOfInferredState(of: process, lastTerm: state.term, disconnects: disconnects) {
                 record(MemberState(.unknown), at: time)
             }
         }
@@ -198,25 +203,25 @@ extension Evidence {
     }
 
     /// When we can no longer assume that a process kept running after its last log line. Nil if nothing contradicts it.
-    private func endOfInferredState(of run: ProcessRun, lastTerm: Term, disconnects: [Fact]) -> Double? {
-        let restartTime = timedRuns.first { $0.member == run.member && $0.start > run.start }?.start
+    private func endOfInferredState(of process: LoggedProcess, lastTerm: Term, disconnects: [LoggedEvent]) -> Double? {
+        let restartTime = timedProcesses.first { $0.member == process.member && $0.start > process.start }?.start
         let limit = restartTime ?? .infinity
 
         // Look for peers that lost contact with it, and for new leaders, which a running member would have logged.
-        let losses = disconnects.between(run.end, limit) + self[.leaderLost].between(run.end, limit)
-        let peerReports = losses.filter { name(of: $0.peer) == run.member && $0.member != run.member }
-        let missedElections = self[.leaderSeen].between(run.end, limit).filter {
+        let losses = disconnects.between(process.end, limit) + self[.leaderLost].between(process.end, limit)
+        let peerReports = losses.filter { name(of: $0.peer) == process.member && $0.member != process.member }
+        let missedElections = self[.leaderSeen].between(process.end, limit).filter {
             ($0.number("term") ?? 0) > lastTerm.rawValue
         }
 
         // Another cluster's terms and peers say nothing about this process. But a new one has probably replaced it.
-        let doubts = (peerReports + missedElections).filter { $0.cluster == run.cluster }.map(\.time)
-        let laterStarts = clusters.dropFirst(run.cluster + 1).compactMap(\.founders.first?.start)
-        let replacements = laterStarts.filter { run.end < $0 && $0 < limit }
+        let doubts = (peerReports + missedElections).filter { $0.cluster == process.cluster }.map(\.time)
+        let laterStarts = clusters.dropFirst(process.cluster + 1).compactMap(\.founders.first?.start)
+        let replacements = laterStarts.filter { process.end < $0 && $0 < limit }
         if let earliest = (doubts + replacements).min() { return earliest }
 
         // A member that restarted must have gone down, and that could have been right after its last line.
-        return restartTime == nil ? nil : run.end
+        return restartTime == nil ? nil : process.end
     }
 }
 
@@ -234,7 +239,7 @@ extension LoggedCluster {
     }
 }
 
-extension Phase {
+extension ClusterState {
     /// Whether a majority, or everyone we can see, is without a leader. With `comparingLogs`, a member also counts as
     /// leaderless if its leader's own log says that it no longer leads.
     fileprivate func lacksLeader(comparingLogs: Bool) -> Bool {
@@ -251,9 +256,9 @@ extension Phase {
 }
 
 extension Diagnosis {
-    /// How many seconds the diagram shows before and after the cited facts, so that a long log doesn't dwarf them.
+    /// How many seconds the diagram shows before and after the cited events, so that a long log doesn't dwarf them.
     private static let diagramMargin = 60.0
-    /// Cited facts are drawn as one mark if they're closer together than the diagram's time span divided by this.
+    /// Cited events are drawn as one mark if they're closer together than the diagram's time span divided by this.
     private static let diagramResolution = 200.0
     private static let diagramColumns = 80
     private static let maxQuoteLength = 140
@@ -270,10 +275,10 @@ extension Diagnosis {
         timeline.footnotes.removeLast()
 
         let mergeGap = (window.upperBound - window.lowerBound) / Self.diagramResolution
-        for (index, facts) in citations.enumerated() {
-            let quote = Typography.printable(facts[0].quote.abbreviated(to: Self.maxQuoteLength))
-            let sources = facts.members.map { $0.isEmpty ? "client" : $0 }.joined(separator: " ")
-            let bursts = facts.filter { $0.time > 0 }.sortedByTime.bursts(gap: mergeGap)
+        for (index, events) in citations.enumerated() {
+            let quote = Typography.printable(events[0].quote.abbreviated(to: Self.maxQuoteLength))
+            let sources = events.members.map { $0.isEmpty ? "client" : $0 }.joined(separator: " ")
+            let bursts = events.filter { $0.time > 0 }.sortedByTime.bursts(gap: mergeGap)
             let marks = bursts.map { burst in moment(burst[0].time)...moment(burst[burst.count - 1].time) }
             timeline.addEvidenceLane(quote, as: index + 1, from: sources, during: marks)
         }
@@ -281,9 +286,11 @@ extension Diagnosis {
     }
 
     /// The time range to draw, in seconds since 1970. It's at least a second long.
-    private func diagramWindow(around citations: [[Fact]]) -> ClosedRange<Double> {
-        let citedTimes = citations.flatMap { facts in [facts[0].time, facts[facts.count - 1].time] }.filter { $0 > 0 }
-        let loggedTimes = evidence.runs.flatMap { [$0.start, $0.end] }.filter { $0 > 0 }
+    private func diagramWindow(around citations: [[LoggedEvent]]) -> ClosedRange<Double> {
+        let citedTimes = citations.flatMap { events in [events[0].time, events[events.count - 1].time] }.filter {
+            $0 > 0
+        }
+        let loggedTimes = evidence.processes.flatMap { [$0.start, $0.end] }.filter { $0 > 0 }
         var start = (loggedTimes + citedTimes).min() ?? 0
         var end = (loggedTimes + citedTimes).max() ?? 0
         if let firstCited = citedTimes.min(), let lastCited = citedTimes.max() {

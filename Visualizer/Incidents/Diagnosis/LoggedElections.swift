@@ -10,19 +10,19 @@ import Evidence
 struct LeaderlessInterval {
     let member: String
     /// The lines in which it lost its leader or campaigned. Never empty.
-    let facts: [Fact]
+    let events: [LoggedEvent]
     let end: Double
     /// Whether the member's logs end before it finds a leader.
     let isOngoing: Bool
     /// False if the member was still waiting for its first leader.
     let hadLeader: Bool
 
-    var start: Double { facts[0].time }
+    var start: Double { events[0].time }
     var seconds: Double { end - start }
 
     /// How many times the member campaigned. A pre-vote (a dry run) and the real vote after it count as one.
     var campaignCount: Int {
-        let campaigns = facts.filter { $0.kind == .campaign }
+        let campaigns = events.filter { $0.kind == .campaign }
         let preVotes = campaigns.count(where: \.isPreVote)
         return max(preVotes, campaigns.count - preVotes)
     }
@@ -36,31 +36,32 @@ struct LeaderlessInterval {
     static func all(in evidence: Evidence) -> [LeaderlessInterval] {
         var intervals: [LeaderlessInterval] = []
         var membersThatSawLeader: Set<String> = []
-        let lastRuns = evidence.lastRunByMember
+        let lastProcesses = evidence.lastProcessByMember
 
-        for run in evidence.runs {
-            var pendingFacts: [Fact] = []
+        for process in evidence.processes {
+            var pendingEvents: [LoggedEvent] = []
             func endInterval(at end: Double, isOngoing: Bool) {
-                guard !pendingFacts.isEmpty else { return }
+                guard !pendingEvents.isEmpty else { return }
 
                 // If the start of the log is missing, assume that the member had a leader back then.
-                let hadLeader = membersThatSawLeader.contains(run.member) || run[.launched].isEmpty
+                let hadLeader = membersThatSawLeader.contains(process.member) || process[.launched].isEmpty
                 intervals.append(
                     LeaderlessInterval(
-                        member: run.member, facts: pendingFacts, end: end, isOngoing: isOngoing, hadLeader: hadLeader))
-                pendingFacts = []
+                        member: process.member, events: pendingEvents, end: end, isOngoing: isOngoing,
+                        hadLeader: hadLeader))
+                pendingEvents = []
             }
 
             // An interval lasts until the member sees a leader or the process's log ends.
-            for fact in run.facts(of: [.leaderLost, .campaign, .leaderSeen]) {
-                if fact.kind == .leaderSeen {
-                    endInterval(at: fact.time, isOngoing: false)
-                    membersThatSawLeader.insert(run.member)
+            for event in process.events(of: [.leaderLost, .campaign, .leaderSeen]) {
+                if event.kind == .leaderSeen {
+                    endInterval(at: event.time, isOngoing: false)
+                    membersThatSawLeader.insert(process.member)
                 } else {
-                    pendingFacts.append(fact)
+                    pendingEvents.append(event)
                 }
             }
-            endInterval(at: run.end, isOngoing: lastRuns[run.member] === run)
+            endInterval(at: process.end, isOngoing: lastProcesses[process.member] === process)
         }
         return intervals
     }
@@ -69,7 +70,7 @@ struct LeaderlessInterval {
 /// An election that produced a leader.
 struct Election {
     /// The earliest line in which any member reported the result.
-    let fact: Fact
+    let event: LoggedEvent
     /// The leader that the voters gave up on, which may have won again. Nil for a cluster's first election in the logs,
     /// and for a transfer.
     let oldLeader: String?
@@ -77,7 +78,7 @@ struct Election {
     /// Whether the previous leader asked for this election, to hand over its leadership.
     let isTransfer: Bool
 
-    var time: Double { fact.time }
+    var time: Double { event.time }
 
     /// A transfer is canceled if it takes an election timeout. We allow more than that for the election itself.
     private static let maxTransferSeconds = 5.0
@@ -86,23 +87,23 @@ struct Election {
     static func all(in evidence: Evidence) -> [Election] {
         var elections: [Election] = []
         var seenResults: Set<String> = []
-        for fact in evidence[.leaderSeen] {
+        for event in evidence[.leaderSeen] {
             // Every member logs the same result, so skip the repeats. A new cluster can reuse the old one's terms.
-            let result = "\(fact.cluster ?? 0) \(fact.peer) \(fact["term"] ?? "")"
+            let result = "\(event.cluster ?? 0) \(event.peer) \(event["term"] ?? "")"
             guard seenResults.insert(result).inserted else { continue }
 
-            let previous = elections.last { $0.fact.cluster == fact.cluster }
-            let isTransfer = wasTransferred(fact, in: evidence)
+            let previous = elections.last { $0.event.cluster == event.cluster }
+            let isTransfer = wasTransferred(event, in: evidence)
             elections.append(
                 Election(
-                    fact: fact, oldLeader: isTransfer ? nil : previous?.newLeader,
-                    newLeader: evidence.name(of: fact.peer), isTransfer: isTransfer))
+                    event: event, oldLeader: isTransfer ? nil : previous?.newLeader,
+                    newLeader: evidence.name(of: event.peer), isTransfer: isTransfer))
         }
         return elections
     }
 
     /// Whether the leader of the previous term had asked this winner to take over. Either one may have logged it.
-    private static func wasTransferred(_ result: Fact, in evidence: Evidence) -> Bool {
+    private static func wasTransferred(_ result: LoggedEvent, in evidence: Evidence) -> Bool {
         guard let term = result.number("term"), term > 0 else { return false }
         let transfers = evidence[.transfer].between(result.time - maxTransferSeconds, result.time + maxTransferSeconds)
         return transfers.contains { transfer in
@@ -113,14 +114,14 @@ struct Election {
 }
 
 extension Diagnosis {
-    /// Finds the election that ended `member`'s leadership around the time of `facts`, which are the signs of a fault.
+    /// Finds the election that ended `member`'s leadership around the time of `events`, which are the signs of a fault.
     /// Pass `since` if it's known when the fault began.
-    func replacementElection(of member: String, during facts: [Fact], since: Double? = nil) -> Election? {
+    func replacementElection(of member: String, during events: [LoggedEvent], since: Double? = nil) -> Election? {
         // A delay is only logged once it's over, so the election can come before the first sign as well as after.
         let secondsBefore = 10.0
         let secondsAfter = 5.0
-        let firstTime = facts.first?.time ?? 0
-        let lastTime = facts.last?.time ?? 0
+        let firstTime = events.first?.time ?? 0
+        let lastTime = events.last?.time ?? 0
         let start = since ?? (firstTime - secondsBefore)
         return elections.first { $0.oldLeader == member && $0.time > start && $0.time < lastTime + secondsAfter }
     }
@@ -128,7 +129,7 @@ extension Diagnosis {
     /// A sentence to append to a finding about the old leader. Empty if there was no election.
     func note(about election: Election?) -> String {
         guard let election else { return "" }
-        if election.newLeader == election.oldLeader { return " It was elected again at \(election.fact.timeOfDay)." }
-        return " The others missed its heartbeats and elected \(election.newLeader) at \(election.fact.timeOfDay)."
+        if election.newLeader == election.oldLeader { return " It was elected again at \(election.event.timeOfDay)." }
+        return " The others missed its heartbeats and elected \(election.newLeader) at \(election.event.timeOfDay)."
     }
 }

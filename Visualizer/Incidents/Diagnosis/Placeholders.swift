@@ -50,13 +50,15 @@ struct Placeholders {
     // MARK: - Searching the cited lines
 
     private var evidence: Evidence { diagnosis.evidence }
-    private var citedFacts: [Fact] { finding.citations.map { $0[0] } }
+    private var citedEvents: [LoggedEvent] { finding.citations.map { $0[0] } }
     /// The member at fault, or else the one that logged the first cited line.
-    private var member: String { finding.members.first ?? citedFacts.first?.member ?? "" }
+    private var member: String { finding.members.first ?? citedEvents.first?.member ?? "" }
 
     /// The text of the cited lines, and of the shell commands that produced them.
     private var citedTexts: [String] {
-        citedFacts.flatMap { fact in [fact["error"], fact["path"], fact.message, fact["command"]].compactMap { $0 } }
+        citedEvents.flatMap { event in
+            [event["error"], event["path"], event.message, event["command"]].compactMap { $0 }
+        }
     }
     private var citedWords: [String] { citedTexts.flatMap(\.words) }
     private var citedPaths: [String] { citedWords.map(\.withoutTrailingColon).filter(\.looksLikePath) }
@@ -64,7 +66,7 @@ struct Placeholders {
     private func flag(_ name: String) -> String? { citedTexts.lazy.compactMap { $0.argument(after: name) }.first }
 
     private func field(_ names: String...) -> String? {
-        citedFacts.flatMap { fact in names.compactMap { fact[$0] } }.first
+        citedEvents.flatMap { event in names.compactMap { event[$0] } }.first
     }
 
     private func text(after phrase: String, until terminators: String) -> String? {
@@ -80,7 +82,7 @@ struct Placeholders {
 
     private var citedURL: String? {
         // A live status has the queried endpoint in place of a file name.
-        if let status = citedFacts.first(where: { $0.kind == .status }) { return status.file }
+        if let status = citedEvents.first(where: { $0.kind == .status }) { return status.file }
         return citedWords.first { $0.hasPrefix("http://") || $0.hasPrefix("https://") } ?? flag("--endpoints")
     }
 
@@ -133,11 +135,11 @@ struct Placeholders {
         if finding.entry?.name.hasPrefix("snapshot-") == true { return snapshotFile }
 
         // The client's own certificate is only at fault if the other side rejected it.
-        return citedFacts.contains(where: \.isRemoteTLSError) ? flag("--cert") : nil
+        return citedEvents.contains(where: \.isRemoteTLSError) ? flag("--cert") : nil
     }
 
     private var snapshotFile: String? {
-        if let inspected = citedFacts.first(where: { $0.kind == .measured }) { return inspected.file }
+        if let inspected = citedEvents.first(where: { $0.kind == .measured }) { return inspected.file }
         if let path = citedPaths.first(where: { $0.hasSuffix(".db") }) { return path }
         return citedTexts.lazy.compactMap { $0.argument(after: "restore") ?? $0.argument(after: "status") }.first
     }
@@ -167,16 +169,16 @@ struct Placeholders {
     }
 
     private var otherHealthyMemberID: String? {
-        diagnosis.clusterOverview.healthyRuns.filter { $0.key != member }.values.map(\.id).min()
+        diagnosis.clusterOverview.healthyProcesses.filter { $0.key != member }.values.map(\.id).min()
     }
 }
 
 extension Evidence {
     /// The member's configured data directory, or else the path of a copy in the sources that isn't in an archive.
     func dataDirectory(of member: String) -> String? {
-        for run in runs.reversed() where run.member == member {
-            if let path = run.setting("data-dir") { return path }
-            if let path = run[.flags].first?["args"]?.argument(after: "--data-dir") { return path }
+        for process in processes.reversed() where process.member == member {
+            if let path = process.setting("data-dir") { return path }
+            if let path = process[.flags].first?["args"]?.argument(after: "--data-dir") { return path }
         }
         let store = stores.last { $0.member == member && !$0.isSnapshot && !$0.file.containsAny(".tar", ".tgz") }
         guard let path = store?.file else { return nil }

@@ -73,7 +73,7 @@ extension Diagnosis {
 
         // Forcing a new cluster while the old one still works would leave two clusters accepting writes.
         if case .forceNewCluster(let member) = remedy {
-            guard clusterOverview.healthyRuns.isEmpty else { return "some members have a leader" }
+            guard clusterOverview.healthyProcesses.isEmpty else { return "some members have a leader" }
             return voterID(of: member) == nil ? "it's unclear which voter has the newest data" : nil
         }
 
@@ -81,7 +81,7 @@ extension Diagnosis {
         // show that its member survived it.
         let faultTime = finding.citations.joined().map(\.time).filter { $0 > 0 }.min() ?? 0
         let unconfirmedMembers = otherMembers.filter { member in
-            let lastHealthyTime = clusterOverview.healthyRuns[member]?.end ?? -1
+            let lastHealthyTime = clusterOverview.healthyProcesses[member]?.end ?? -1
             return lastHealthyTime < faultTime - 1 || isBlamed(member)
         }
         guard unconfirmedMembers.isEmpty else {
@@ -100,7 +100,7 @@ extension Diagnosis {
         switch remedy {
         case .rejoin: return isVoter ? "\(member) is a member" : nil
         case .replace, .remove:
-            if clusterOverview.healthyRuns[member] != nil { return "\(member) is healthy now" }
+            if clusterOverview.healthyProcesses[member] != nil { return "\(member) is healthy now" }
         case .replaceDiverged, .compact, .forceNewCluster: break
         }
         return isVoter ? nil : "the cluster has no voter named \(member)"
@@ -135,7 +135,7 @@ extension Diagnosis {
     private func salvageSteps(for finding: Finding) -> [Advice] {
         let corruptionEntries = ["log-missing", "log-damaged", "database-old", "database-damaged"]
         let isCorruption = corruptionEntries.contains(finding.entry?.name ?? "")
-        guard isCorruption, clusterOverview.healthyRuns.count < 2 else { return [] }
+        guard isCorruption, clusterOverview.healthyProcesses.count < 2 else { return [] }
         return [
             .text("If no healthy member is left, this read-only command shows what the files still contain:"),
             .command("etcdutl salvage DATA-DIR --dry-run"),

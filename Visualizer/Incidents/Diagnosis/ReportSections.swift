@@ -35,9 +35,9 @@ extension Diagnosis {
         for (index, finding) in findings.enumerated() {
             addSummary(of: finding, isFirst: index == 0, to: &report)
             report.heading("EVIDENCE")
-            for facts in finding.citations {
+            for events in finding.citations {
                 citationNumber += 1
-                report.cite(facts, label: "[\(citationNumber)] ")
+                report.cite(events, label: "[\(citationNumber)] ")
             }
             addConfidence(of: finding, to: &report)
             addAdvice(for: finding, to: &report)
@@ -112,18 +112,18 @@ extension Diagnosis {
         if positions.count > 1 {
             report.paragraph("Of these data directories, \(positions[0].member)'s is the newest.")
         }
-        for position in positions { report.cite([position.fact]) }
+        for position in positions { report.cite([position.event]) }
 
         let savedStatuses = evidence.statuses.filter { !$0.isLive && outcome != .healthy }
         if savedStatuses.count > 1 { report.paragraph("There is no contradiction in what the members reported.") }
-        for status in savedStatuses { report.cite([status.fact]) }
+        for status in savedStatuses { report.cite([status.event]) }
 
         // Without a member list, the user has probably pasted a few warnings and wants to know if they're harmless.
         guard !clusterOverview.hasMemberList else { return }
         let notices = evidence.warnings.filter { $0.entry?.rank == .notice && $0.context <= .unknownProgram }
-        for (_, facts) in notices.grouped(by: { $0.entry?.name }) {
-            report.cite(facts)
-            report.paragraph("Harmless. " + (facts[0].entry?.meaning ?? ""))
+        for (_, events) in notices.grouped(by: { $0.entry?.name }) {
+            report.cite(events)
+            report.paragraph("Harmless. " + (events[0].entry?.meaning ?? ""))
         }
     }
 
@@ -134,10 +134,10 @@ extension Diagnosis {
         guard !groups.isEmpty else { return }
 
         report.heading("NOT EXPLAINED")
-        let severeFirst = groups.filter { $0.facts[0].isSevere } + groups.filter { !$0.facts[0].isSevere }
-        for (_, facts) in severeFirst.prefix(Self.maxWarningKinds) {
-            report.cite(facts)
-            if let entry = facts[0].entry { report.item("    = " + entry.title()) }
+        let severeFirst = groups.filter { $0.events[0].isSevere } + groups.filter { !$0.events[0].isSevere }
+        for (_, events) in severeFirst.prefix(Self.maxWarningKinds) {
+            report.cite(events)
+            if let entry = events[0].entry { report.item("    = " + entry.title()) }
         }
         let omittedCount = groups.count - Self.maxWarningKinds
         if omittedCount > 0 {
@@ -149,7 +149,7 @@ extension Diagnosis {
     /// a consequence and omit it, but a crash is too important for that guess.
     private func addOtherCrashes(to report: inout IncidentReport) {
         let crashes = evidence.warnings.filter(\.isCrash)
-        let alreadyQuoted = Set(report.quotedFacts.map(\.quote.withoutDigits))
+        let alreadyQuoted = Set(report.quotedEvents.map(\.quote.withoutDigits))
 
         // After etcd's logger has written a panic, the Go runtime prints the message again.
         let duplicates = Set(crashes.map { "panic: " + $0.message })
@@ -158,7 +158,7 @@ extension Diagnosis {
         }
 
         if !remaining.isEmpty { report.heading("OTHER FATAL ERRORS") }
-        for (_, facts) in remaining.grouped(by: { $0.quote.withoutDigits }) { report.cite(facts) }
+        for (_, events) in remaining.grouped(by: { $0.quote.withoutDigits }) { report.cite(events) }
     }
 
     private func addEvidenceGaps(to report: inout IncidentReport) {

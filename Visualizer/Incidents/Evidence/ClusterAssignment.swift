@@ -36,21 +36,21 @@ package enum DataOrigin {
 package struct LoggedCluster {
     /// What the cluster began with. It's `kept` for the first one, which may be older than the sources.
     package let origin: DataOrigin
-    package fileprivate(set) var runs: [ProcessRun] = []
+    package fileprivate(set) var processes: [LoggedProcess] = []
     /// What the traces say about it. Nil if none of its processes has a trace.
     package fileprivate(set) var traced: RunCluster?
 
     init(origin: DataOrigin) { self.origin = origin }
 
     /// The line in which the first of these processes became the leader. Nil if none of them did.
-    var firstVictory: Fact? { runs.flatMap(\.victories).min { $0.time < $1.time } }
+    var firstVictory: LoggedEvent? { processes.flatMap(\.victories).min { $0.time < $1.time } }
 
     /// The processes that began the cluster, as opposed to those that restarted or joined it later. Sorted by start.
-    package var founders: [ProcessRun] {
+    package var founders: [LoggedProcess] {
         // A process that has no data or simply restarted was only a founder if it was there before the first leader.
         let isEvident = origin == .restored || origin == .forced
         let deadline = isEvident ? nil : firstVictory?.time
-        let candidates = runs.filter { origin == .replaced || $0.origin == origin }
+        let candidates = processes.filter { origin == .replaced || $0.origin == origin }
         return candidates.filter { $0.start <= deadline ?? .infinity }.sorted { $0.start < $1.start }
     }
 }
@@ -59,39 +59,39 @@ extension Evidence {
     /// We assume that a process uses restored data if it starts within this many seconds of a restore command.
     private static let maxSecondsAfterRestore = 60.0
 
-    /// Fills in `clusters`, and labels every run and its facts. The runs must already have their names.
+    /// Fills in `clusters`, and labels every process and its events. The processes must already have their names.
     mutating func assignClusters() {
-        for run in runs { run.origin = origin(of: run) }
+        for process in processes { process.origin = origin(of: process) }
 
         // The user may have given us both the log and the trace of one process.
-        let tracedRuns = runs.filter { $0.tracedCluster != nil }
-        for run in runs where run.tracedCluster == nil {
-            run.tracedCluster = tracedRuns.first(where: run.isSameProcess)?.tracedCluster
+        let tracedProcesses = processes.filter { $0.tracedCluster != nil }
+        for process in processes where process.tracedCluster == nil {
+            process.tracedCluster = tracedProcesses.first(where: process.isSameProcess)?.tracedCluster
         }
 
         // A follower belongs to its leader's cluster, so the leader has to go first.
-        for run in runs.sorted(by: { $0.assignmentTime < $1.assignmentTime }) {
-            let number = run.tracedCluster.map { place(run, in: $0) } ?? placeByLogs(run)
-            clusters[number].runs.append(run)
-            run.cluster = number
-            for fact in run.facts + run.warnings { fact.cluster = number }
+        for process in processes.sorted(by: { $0.assignmentTime < $1.assignmentTime }) {
+            let number = process.tracedCluster.map { place(process, in: $0) } ?? placeByLogs(process)
+            clusters[number].processes.append(process)
+            process.cluster = number
+            for event in process.events + process.warnings { event.cluster = number }
         }
     }
 
     /// The processes in older clusters that still had a leader once this cluster had one too.
-    package func rivals(ofCluster number: Int) -> [ProcessRun] {
+    package func rivals(ofCluster number: Int) -> [LoggedProcess] {
         guard let victory = clusters[number].firstVictory else { return [] }
 
         // An old member that was only started again after this cluster's last sign of life is no rival.
-        let end = clusters[number].runs.map(\.end).max() ?? victory.time
-        return runs.filter { $0.cluster < number && $0.start < end && $0.hadLeader(after: victory.time) }
+        let end = clusters[number].processes.map(\.end).max() ?? victory.time
+        return processes.filter { $0.cluster < number && $0.start < end && $0.hadLeader(after: victory.time) }
     }
 
     // MARK: - Where the data came from
 
-    private func origin(of run: ProcessRun) -> DataOrigin {
+    private func origin(of process: LoggedProcess) -> DataOrigin {
         // Our server says so, in both its log and its trace.
-        if let start = run.facts(of: [.launched, .storeOpened]).compactMap({ $0["start"] }).first {
+        if let start = process.events(of: [.launched, .storeOpened]).compactMap({ $0["start"] }).first {
             switch start {
             case "founded", "joined": return .empty
             case "restored": return .restored
@@ -101,47 +101,47 @@ extension Evidence {
         }
 
         // Go etcd's message begins with "starting" for a new member, "restarting" for one that has data, or "forcing".
-        if let identity = run[.identified].first {
+        if let identity = process[.identified].first {
             if identity.message.hasPrefix("forcing") { return .forced }
-            let isEmpty = run.setting("member-initialized").map { $0 == "false" }
+            let isEmpty = process.setting("member-initialized").map { $0 == "false" }
             if isEmpty ?? identity.message.hasPrefix("starting") { return .empty }
         }
-        return wasRestored(run) ? .restored : .kept
+        return wasRestored(process) ? .restored : .kept
     }
 
-    private func wasRestored(_ run: ProcessRun) -> Bool {
+    private func wasRestored(_ process: LoggedProcess) -> Bool {
         // A restore writes a new Raft log with one entry per member, all in term 1 and already applied.
-        if let startup = run[.raftStarted].first {
+        if let startup = process[.raftStarted].first {
             return startup["term"] == "1" && startup["applied"] != "0" && startup["applied"] == startup["index"]
         }
 
-        // Without that line, we go by the operator's terminal. A live member's run doesn't begin when its process did.
-        let recentOutput = self[.output].between(run.start - Self.maxSecondsAfterRestore, run.start)
-        return run[.status].isEmpty && !recentOutput.mentioning("restored snapshot").isEmpty
+        // Without that line, we go by the operator's terminal. A live member doesn't say when its process began.
+        let recentOutput = self[.output].between(process.start - Self.maxSecondsAfterRestore, process.start)
+        return process[.status].isEmpty && !recentOutput.mentioning("restored snapshot").isEmpty
     }
 
     // MARK: - Choosing a cluster
 
     /// Returns the number of the cluster that stands for a traced one, and adds it if it's new.
-    private mutating func place(_ run: ProcessRun, in traced: RunCluster) -> Int {
+    private mutating func place(_ process: LoggedProcess, in traced: RunCluster) -> Int {
         if let number = clusters.firstIndex(where: { $0.traced?.number == traced.number }) { return number }
 
         // We may already know this cluster from the logs of processes without a trace.
         let origin = DataOrigin(traced)
-        let logged = existingCluster(of: run).flatMap { clusters[$0].traced == nil ? $0 : nil }
+        let logged = existingCluster(of: process).flatMap { clusters[$0].traced == nil ? $0 : nil }
         let number: Int
         if let logged, origin == .kept || origin == clusters[logged].origin {
             number = logged
         } else {
-            number = addCluster(origin == .kept ? run.originOfNewCluster : origin)
+            number = addCluster(origin == .kept ? process.originOfNewCluster : origin)
         }
         clusters[number].traced = traced
         return number
     }
 
     /// Returns the number of the cluster that a process without a trace belongs to, and adds it if it's new.
-    private mutating func placeByLogs(_ run: ProcessRun) -> Int {
-        existingCluster(of: run) ?? addCluster(run.originOfNewCluster)
+    private mutating func placeByLogs(_ process: LoggedProcess) -> Int {
+        existingCluster(of: process) ?? addCluster(process.originOfNewCluster)
     }
 
     private mutating func addCluster(_ origin: DataOrigin) -> Int {
@@ -150,73 +150,73 @@ extension Evidence {
     }
 
     /// Returns the number of the cluster that this process took part in, or nil if it began a new one.
-    private func existingCluster(of run: ProcessRun) -> Int? {
+    private func existingCluster(of process: LoggedProcess) -> Int? {
         // A process can be in the sources twice, such as in its log file and in the journal.
-        if let number = lastCluster(with: run.isSameProcess) { return number }
+        if let number = lastCluster(with: process.isSameProcess) { return number }
 
-        let leaderCluster = run.isOwnFirstLeader ? nil : clusterOfFirstLeader(of: run)
-        switch run.origin {
+        let leaderCluster = process.isOwnFirstLeader ? nil : clusterOfFirstLeader(of: process)
+        switch process.origin {
         case .forced:
             return nil
         case .restored:
-            return clusterRestored(with: run)
+            return clusterRestored(with: process)
         case .empty:
             // A member that has lost its data can't win an election against members that still have theirs. If it
             // knew a leader before and now wins anyway, a majority has started over. Otherwise it's (re)joining.
-            let hadLeader = lastCluster { $0.member == run.member && $0.hadLeader } != nil
-            if hadLeader, run.isOwnFirstLeader { return nil }
+            let hadLeader = lastCluster { $0.member == process.member && $0.hadLeader } != nil
+            if hadLeader, process.isOwnFirstLeader { return nil }
             return leaderCluster ?? clusters.count - 1
         case .kept, .replaced:
             // The same goes for a member whose data has become older. If it wins, the others went back in time too.
-            let previous = resumedRun(by: run)
-            if let previous, run.isOwnFirstLeader, run.hasOlderData(than: previous) { return nil }
+            let previous = resumedProcess(by: process)
+            if let previous, process.isOwnFirstLeader, process.hasOlderData(than: previous) { return nil }
             return [previous?.cluster, leaderCluster].compactMap { $0 }.max() ?? clusters.count - 1
         }
     }
 
-    private func clusterOfFirstLeader(of run: ProcessRun) -> Int? {
-        let leaderID = run[.leaderSeen].first?.peer
+    private func clusterOfFirstLeader(of process: LoggedProcess) -> Int? {
+        let leaderID = process[.leaderSeen].first?.peer
 
         // Several clusters can have a member with that ID. We want the one in which it led most recently.
-        let leaders = assignedRuns.filter { $0.id == leaderID && !$0.victories.isEmpty }
+        let leaders = assignedProcesses.filter { $0.id == leaderID && !$0.victories.isEmpty }
         return leaders.last?.cluster ?? lastCluster { $0.id == leaderID }
     }
 
     /// The earlier process whose data directory a restarted one has. That's normally the member's previous process, but
     /// an operator may also give up on a restore and go back to the old directory.
-    private func resumedRun(by run: ProcessRun) -> ProcessRun? {
+    private func resumedProcess(by process: LoggedProcess) -> LoggedProcess? {
         // A process that never knew a leader left its data as it found it, so it tells us nothing new.
-        let ownRuns = assignedRuns.filter { $0.member == run.member }
-        let candidates = ownRuns.filter { $0.hadLeader && $0.mayShareClusterID(with: run) }
-        guard let latest = candidates.last else { return ownRuns.last }
-        guard let found = run.initialRevision, let left = latest.finalRevision, found != left else { return latest }
+        let ownProcesses = assignedProcesses.filter { $0.member == process.member }
+        let candidates = ownProcesses.filter { $0.hadLeader && $0.mayShareClusterID(with: process) }
+        guard let latest = candidates.last else { return ownProcesses.last }
+        guard let found = process.initialRevision, let left = latest.finalRevision, found != left else { return latest }
 
         // The revision isn't the one that the member last stopped at. See whether it left an earlier cluster there.
-        let lastRunsByCluster = Dictionary(candidates.map { ($0.cluster, $0) }) { _, later in later }
-        let matches = lastRunsByCluster.values.filter { $0.finalRevision == found }
+        let lastProcessesByCluster = Dictionary(candidates.map { ($0.cluster, $0) }) { _, later in later }
+        let matches = lastProcessesByCluster.values.filter { $0.finalRevision == found }
         return matches.max { $0.start < $1.start } ?? latest
     }
 
     /// Finds the cluster of the members that were restored together with this one. Nil if we haven't seen any yet.
-    private func clusterRestored(with run: ProcessRun) -> Int? {
-        let clusterID = run.setting("cluster-id")
+    private func clusterRestored(with process: LoggedProcess) -> Int? {
+        let clusterID = process.setting("cluster-id")
         let candidate = clusters.lastIndex { cluster in
-            cluster.origin == .restored && cluster.runs[0].setting("cluster-id") == clusterID
+            cluster.origin == .restored && cluster.processes[0].setting("cluster-id") == clusterID
         }
         guard let candidate else { return nil }
 
         // Repeating a restore gives the same IDs again. But a cluster has only one first leader, and each member only
         // finds it once.
-        let runsWithLeader = clusters[candidate].runs.filter(\.hadLeader)
-        let isRepeat = runsWithLeader.contains { run.isOwnFirstLeader || $0.member == run.member }
+        let processesWithLeader = clusters[candidate].processes.filter(\.hadLeader)
+        let isRepeat = processesWithLeader.contains { process.isOwnFirstLeader || $0.member == process.member }
         return isRepeat ? nil : candidate
     }
 
     /// The processes that already have a cluster, sorted by start time.
-    private var assignedRuns: [ProcessRun] { clusters.flatMap(\.runs).sorted { $0.start < $1.start } }
+    private var assignedProcesses: [LoggedProcess] { clusters.flatMap(\.processes).sorted { $0.start < $1.start } }
 
-    private func lastCluster(with isMatch: (ProcessRun) -> Bool) -> Int? {
-        clusters.lastIndex { $0.runs.contains(where: isMatch) }
+    private func lastCluster(with isMatch: (LoggedProcess) -> Bool) -> Int? {
+        clusters.lastIndex { $0.processes.contains(where: isMatch) }
     }
 }
 
@@ -233,7 +233,7 @@ extension DataOrigin {
     }
 }
 
-extension ProcessRun {
+extension LoggedProcess {
     /// The revision of a database that has never been written to.
     private static let emptyRevision = 1
 
@@ -241,13 +241,13 @@ extension ProcessRun {
     fileprivate var originOfNewCluster: DataOrigin { origin == .kept ? .replaced : origin }
 
     /// Whether both have the same cluster ID. We give an unknown ID the benefit of the doubt.
-    package func mayShareClusterID(with other: ProcessRun) -> Bool {
+    package func mayShareClusterID(with other: LoggedProcess) -> Bool {
         guard let id = setting("cluster-id"), let otherID = other.setting("cluster-id") else { return true }
         return id == otherID
     }
 
     /// Whether this process, which elected itself, started with less than an earlier one had saved.
-    fileprivate func hasOlderData(than earlier: ProcessRun) -> Bool {
+    fileprivate func hasOlderData(than earlier: LoggedProcess) -> Bool {
         // A crash can lose the last things that a process did, so only a clean stop shows what it had saved.
         guard !earlier[.stopping].isEmpty else { return false }
 
@@ -260,29 +260,29 @@ extension ProcessRun {
 
         // An empty database proves nothing, since a member that has lost only that file refills it from the WAL.
         guard let initialRevision, initialRevision > Self.emptyRevision else { return false }
-        return earlier.facts(of: Fact.Kind.withRevision).contains { $0.revision ?? 0 > initialRevision }
+        return earlier.events(of: LoggedEvent.Kind.withRevision).contains { $0.revision ?? 0 > initialRevision }
     }
 
     /// The lines in which this process became the leader.
-    fileprivate var victories: [Fact] { self[.leaderSeen].filter { $0.peer == id } }
+    fileprivate var victories: [LoggedEvent] { self[.leaderSeen].filter { $0.peer == id } }
 
-    fileprivate var isOwnFirstLeader: Bool { facts.first { $0.kind == .leaderSeen }?.peer == id }
+    fileprivate var isOwnFirstLeader: Bool { events.first { $0.kind == .leaderSeen }?.peer == id }
 
     /// When the process found its first leader. For the leader itself we use its start, so that it sorts first.
     fileprivate var assignmentTime: Double {
         if isOwnFirstLeader { return start }
-        return facts.first { $0.kind == .leaderSeen }?.time ?? end
+        return events.first { $0.kind == .leaderSeen }?.time ?? end
     }
 
     /// Whether the process was still running after `time`, and had a leader then or later.
     fileprivate func hadLeader(after time: Double) -> Bool {
         guard end > time else { return false }
-        let changes = facts(of: [.leaderSeen, .leaderLost, .campaign, .wasRemoved])
+        let changes = events(of: [.leaderSeen, .leaderLost, .campaign, .wasRemoved])
         if changes.last(before: time)?.kind == .leaderSeen { return true }
         return changes.between(time, .infinity).contains { $0.kind == .leaderSeen }
     }
 
-    fileprivate func isSameProcess(as other: ProcessRun) -> Bool {
+    fileprivate func isSameProcess(as other: LoggedProcess) -> Bool {
         let isSimultaneous = start < other.end && other.start < end
         return isSimultaneous && member == other.member && id == other.id && origin == other.origin
     }

@@ -4,7 +4,7 @@
 // directory. This module parses them into a common form and leaves the conclusions to `Diagnosis`. The values record
 // the file and line they came from, so a diagnosis can cite its sources:
 //
-//     logs, terminal output, traces, a live cluster --> Fact          one relevant line
+//     logs, terminal output, traces, a live cluster --> LoggedEvent   one relevant line
 //     /metrics scrapes                              --> MetricsScrape
 //     `endpoint status`, a live cluster             --> MemberStatus
 //     data directories, snapshots                   --> StoredData
@@ -14,16 +14,16 @@
 //
 // KeyReader.swift and KeyWatcher.swift read the same files and clusters for the MVCC diagram, which needs far less.
 //
-// COST     The logs' text stays in memory, because facts point into it.
-// READ NEXT  Fact.swift
+// COST     The logs' text stays in memory, because events point into it.
+// READ NEXT  LoggedEvent.swift
 
 import KnownMessages
 
 /// Everything that the sources tell us about an incident.
 package struct Evidence {
-    /// The facts grouped by the server process that reported them, sorted by start time.
-    package internal(set) var runs: [ProcessRun] = []
-    /// The same runs grouped by the history that they share, oldest first. The first cluster may have no runs.
+    /// The events grouped by the server process that reported them, sorted by start time.
+    package internal(set) var processes: [LoggedProcess] = []
+    /// The same processes grouped by the history that they share, oldest first. The first cluster may have none.
     package internal(set) var clusters = [LoggedCluster(origin: .kept)]
     /// Each member's scrapes are in the order in which they were taken.
     package internal(set) var metrics: [MetricsScrape] = []
@@ -36,38 +36,38 @@ package struct Evidence {
     package internal(set) var paths: [String] = []
     /// The sources that could not be used, and why.
     package internal(set) var sourceErrors: [String] = []
-    /// The sorted names of the members that have a run or a scrape, or that appear in a member list.
+    /// The sorted names of the members that have a process or a scrape, or that appear in a member list.
     package internal(set) var members: [String] = []
     /// The URL at which the other members reach each member, by member name.
     package internal(set) var peerURLs: [String: String] = [:]
     /// The URL at which clients reach each member, by member name.
     package internal(set) var clientURLs: [String: String] = [:]
     /// The warnings and errors of all sources, sorted by time.
-    package internal(set) var warnings: [Fact] = []
+    package internal(set) var warnings: [LoggedEvent] = []
     /// Whether every member's trace records symptoms, and none has gaps. Nil if there are no traces.
     package internal(set) var areTracesComplete: Bool?
     /// The paths from which another command can read the same traces. Those from an archive are left out.
     package internal(set) var tracePaths: [String] = []
     var traceFiles: [String] = []
-    /// One process can write many trace files, which all add to the same run.
-    var tracedRuns: [TracedProcess: ProcessRun] = [:]
+    /// One process can write many trace files, which all add to the same `LoggedProcess`.
+    var tracedProcesses: [TracedProcess: LoggedProcess] = [:]
     /// Where archives were unpacked. They're removed once everything has been read.
     var temporaryDirectories: [String] = []
-    /// What clients and kernels reported. It belongs to no run.
-    var externalFacts: [Fact] = []
+    /// What clients and kernels reported. It belongs to no process.
+    var externalEvents: [LoggedEvent] = []
     /// Member names, keyed by both member ID and host.
     private var names: [String: String] = [:]
-    private var factsByKind: [Fact.Kind: [Fact]] = [:]
+    private var eventsByKind: [LoggedEvent.Kind: [LoggedEvent]] = [:]
 
-    /// The facts of one kind from all sources, sorted by time.
-    package subscript(kind: Fact.Kind) -> [Fact] { factsByKind[kind] ?? [] }
+    /// The events of one kind from all sources, sorted by time.
+    package subscript(kind: LoggedEvent.Kind) -> [LoggedEvent] { eventsByKind[kind] ?? [] }
 
     /// Returns the name of the member with this ID or host, or the argument itself if it's unknown.
     package func name(of idOrHost: String) -> String { names[idOrHost] ?? idOrHost }
 
     /// Returns the named member's ID in hex, preferring the one that it reported itself.
     package func id(of member: String) -> String? {
-        if let run = runs.first(where: { $0.member == member && !$0.id.isEmpty }) { return run.id }
+        if let process = processes.first(where: { $0.member == member && !$0.id.isEmpty }) { return process.id }
 
         let idsAndHosts = names.filter { $0.value == member }.keys
         return idsAndHosts.filter { UInt64($0, radix: 16) != nil }.min()
@@ -75,16 +75,18 @@ package struct Evidence {
 
     /// Reconciles and indexes the sources. Call this once, after the last one has been read.
     mutating func finish() {
-        // Put all facts on one timeline.
-        runs.removeAll { $0.facts.isEmpty }
+        // Put all events on one timeline.
+        processes.removeAll { $0.events.isEmpty }
         alignTimeZones()
-        runs.sort { $0.start < $1.start }
-        for fact in runs.flatMap(\.facts) + externalFacts { factsByKind[fact.kind, default: []].append(fact) }
-        factsByKind = factsByKind.mapValues(\.sortedByTime)
+        processes.sort { $0.start < $1.start }
+        for event in processes.flatMap(\.events) + externalEvents {
+            eventsByKind[event.kind, default: []].append(event)
+        }
+        eventsByKind = eventsByKind.mapValues(\.sortedByTime)
 
         // Label everything with the name of the member it came from.
         learnNames()
-        nameRuns()
+        nameProcesses()
         for index in stores.indices { stores[index].member = name(of: stores[index].member) }
         nameStatuses()
         nameScrapes()
@@ -96,8 +98,8 @@ package struct Evidence {
 
         // Include members that we only know from the others' membership lists.
         let listedIDs = self[.memberAdded].map(\.peer) + stores.flatMap(\.voters)
-        members = Set(runs.map(\.member) + metrics.map(\.member) + listedIDs.map(name(of:))).sorted()
-        warnings = (warnings + runs.flatMap(\.warnings) + inferredWarnings).sortedByTime
+        members = Set(processes.map(\.member) + metrics.map(\.member) + listedIDs.map(name(of:))).sorted()
+        warnings = (warnings + processes.flatMap(\.warnings) + inferredWarnings).sortedByTime
     }
 
     // MARK: - Member names
@@ -113,20 +115,20 @@ package struct Evidence {
                 if nameAndURL.count == 2 { peerURLs[String(nameAndURL[0])] = String(nameAndURL[1]) }
             }
         }
-        for fact in self[.memberAdded] where names[fact.peer] == nil {
-            let urls = fact["added-peer-peer-urls"] ?? ""
-            names[fact.peer] = fact["name"] ?? peerURLs.filter { urls.containsAny($0.value) }.keys.min()
+        for event in self[.memberAdded] where names[event.peer] == nil {
+            let urls = event["added-peer-peer-urls"] ?? ""
+            names[event.peer] = event["name"] ?? peerURLs.filter { urls.containsAny($0.value) }.keys.min()
         }
 
         // Fill the gaps with what the members logged about themselves and stored in their databases.
-        for run in runs {
-            guard let name = run.setting("name") else { continue }
-            if !run.id.isEmpty, names[run.id] == nil { names[run.id] = name }
-            clientURLs[name] = clientURLs[name] ?? run.setting("advertise-client-urls")?.firstURL
+        for process in processes {
+            guard let name = process.setting("name") else { continue }
+            if !process.id.isEmpty, names[process.id] == nil { names[process.id] = name }
+            clientURLs[name] = clientURLs[name] ?? process.setting("advertise-client-urls")?.firstURL
         }
         for store in stores { names.merge(store.names) { known, _ in known } }
-        for fact in self[.memberAdded] where peerURLs[name(of: fact.peer)] == nil {
-            peerURLs[name(of: fact.peer)] = fact["added-peer-peer-urls"]?.firstURL
+        for event in self[.memberAdded] where peerURLs[name(of: event.peer)] == nil {
+            peerURLs[name(of: event.peer)] = event["added-peer-peer-urls"]?.firstURL
         }
 
         // A host that several members share, as on a laptop, identifies none of them.
@@ -135,22 +137,24 @@ package struct Evidence {
         }
     }
 
-    private mutating func nameRuns() {
-        for run in runs {
-            run.member = run.setting("name") ?? names[run.id] ?? run.member
-            for fact in run.facts + run.warnings { fact.member = run.member }
+    private mutating func nameProcesses() {
+        for process in processes {
+            process.member = process.setting("name") ?? names[process.id] ?? process.member
+            for event in process.events + process.warnings { event.member = process.member }
         }
 
         // A log that's missing its startup lines gives us the member's ID but not its name.
-        for run in runs where !run.id.isEmpty && names[run.id] == nil { names[run.id] = run.member }
+        for process in processes where !process.id.isEmpty && names[process.id] == nil {
+            names[process.id] = process.member
+        }
     }
 
     private mutating func nameScrapes() {
         for (index, scrape) in metrics.enumerated() {
             // A log with only warnings has no member ID or name, so we match it to a scrape by file name.
             let fileName = scrape.file.split(separator: "/").last ?? ""
-            let matchingRun = runs.first { $0.id.isEmpty && fileName.hasPrefix($0.member + "-") }
-            let fallbackName = matchingRun?.member ?? scrape.member
+            let matchingProcess = processes.first { $0.id.isEmpty && fileName.hasPrefix($0.member + "-") }
+            let fallbackName = matchingProcess?.member ?? scrape.member
             metrics[index].member = names[scrape.member] ?? fallbackName
         }
     }
@@ -161,7 +165,7 @@ package struct Evidence {
             let hasUniqueEndpoint =
                 !status.endpoint.isEmpty && !statuses.contains { $0.endpoint == status.endpoint && $0.id != status.id }
             let fallbackName = hasUniqueEndpoint ? status.endpoint : status.id
-            status.fact.member = names[status.id] ?? fallbackName
+            status.event.member = names[status.id] ?? fallbackName
             if hasUniqueEndpoint, clientURLs[status.member] == nil { clientURLs[status.member] = status.endpoint }
         }
     }
@@ -182,7 +186,7 @@ package struct Evidence {
     private mutating func keepLatestStatuses() {
         statuses = statuses.filter { status in
             let latest = statuses.last { $0.id == status.id && $0.cluster == status.cluster && $0.kind == status.kind }
-            return latest?.fact === status.fact
+            return latest?.event === status.event
         }
     }
 
@@ -190,8 +194,8 @@ package struct Evidence {
     private static let openFilesThreshold = 0.8
 
     /// The errors and warnings that a server would log, given these data directories and metrics.
-    private var inferredWarnings: [Fact] {
-        var inferred: [Fact] = []
+    private var inferredWarnings: [LoggedEvent] {
+        var inferred: [LoggedEvent] = []
         for store in stores {
             for problem in store.problems {
                 inferred += store.cite(problem.reason).map { $0.classified(as: KnownMessages[problem.entryName]) }
@@ -215,12 +219,12 @@ package struct Evidence {
     /// Corrects the timestamps in logs that have no time zone.
     private func alignTimeZones() {
         let shiftsByFile = timeZoneShifts()
-        for run in runs where run.isLocalTime {
-            guard let shift = shiftsByFile[run.facts[0].file] else { continue }
-            run.end += shift
+        for process in processes where process.isLocalTime {
+            guard let shift = shiftsByFile[process.events[0].file] else { continue }
+            process.end += shift
 
-            // Warnings of other kinds are also in `facts`, and mustn't be shifted twice.
-            for fact in run.facts + run.warnings.filter({ $0.kind == .warning }) { fact.time += shift }
+            // Warnings of other kinds are also in `events`, and mustn't be shifted twice.
+            for event in process.events + process.warnings.filter({ $0.kind == .warning }) { event.time += shift }
         }
     }
 
@@ -231,15 +235,15 @@ package struct Evidence {
         var shiftsByFile: [String: Double] = [:]
 
         // The first report of an election sets its reference time, so logs that have a time zone go first.
-        for run in runs.filter({ !$0.isLocalTime }) + runs.filter(\.isLocalTime) {
-            let file = run.facts[0].file
-            for fact in run[.leaderSeen] {
-                let election = "\(fact.peer) \(fact.number("term") ?? 0)"
-                let referenceTime = electionTimes[election] ?? fact.time + shiftsByFile[file, default: 0]
+        for process in processes.filter({ !$0.isLocalTime }) + processes.filter(\.isLocalTime) {
+            let file = process.events[0].file
+            for event in process[.leaderSeen] {
+                let election = "\(event.peer) \(event.number("term") ?? 0)"
+                let referenceTime = electionTimes[election] ?? event.time + shiftsByFile[file, default: 0]
                 electionTimes[election] = referenceTime
-                guard run.isLocalTime, shiftsByFile[file] == nil else { continue }
+                guard process.isLocalTime, shiftsByFile[file] == nil else { continue }
 
-                let difference = referenceTime - fact.time
+                let difference = referenceTime - event.time
                 let nearestOffset = (difference / Self.zoneStepSeconds).rounded() * Self.zoneStepSeconds
                 if abs(difference - nearestOffset) < Self.zoneToleranceSeconds { shiftsByFile[file] = nearestOffset }
             }

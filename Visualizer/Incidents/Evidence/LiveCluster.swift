@@ -1,6 +1,6 @@
 // LiveCluster.swift: collects evidence by querying a running cluster.
 //
-// We ask each endpoint for its status, member list and metrics, and record the responses as the same kinds of facts
+// We ask each endpoint for its status, member list and metrics, and record the responses as the same kinds of events
 // that a log would produce. Then we compare hashes of the members' keys to find out whether their data has diverged.
 //
 // All requests are read-only. Certificates and credentials come from etcdctl's environment variables, such as
@@ -22,7 +22,7 @@ extension Evidence {
     /// A member that responded to our status request.
     private struct LiveMember {
         let client: EtcdCaller
-        let run: ProcessRun
+        let process: LoggedProcess
         let revision: Revision
     }
 
@@ -36,10 +36,11 @@ extension Evidence {
             let client = try cluster.only(endpoint)
             do {
                 let status = try client.call(StatusRequest())
-                let run = addRun(for: status, at: endpoint)
-                addMemberList(from: client, at: endpoint, to: run)
+                let process = addProcess(for: status, at: endpoint)
+                addMemberList(from: client, at: endpoint, to: process)
                 addMetrics(from: client, at: endpoint)
-                liveMembers.append(LiveMember(client: client, run: run, revision: status.header?.revision ?? .zero))
+                liveMembers.append(
+                    LiveMember(client: client, process: process, revision: status.header?.revision ?? .zero))
             } catch {
                 addFailure("\(error)", at: endpoint)
             }
@@ -69,12 +70,12 @@ extension Evidence {
         // Some members may be lagging, so hash the keys at the newest revision that all of them have.
         var request = HashKVRequest()
         request.revision = members.map(\.revision).min() ?? .zero
-        var results: [(run: ProcessRun, response: HashKVResponse)] = []
+        var results: [(process: LoggedProcess, response: HashKVResponse)] = []
         for member in members {
-            if let response = try? member.client.call(request) { results.append((member.run, response)) }
+            if let response = try? member.client.call(request) { results.append((member.process, response)) }
         }
 
-        for (run, response) in results {
+        for (process, response) in results {
             // Hashes are only comparable within one cluster, between members that compacted to the same revision.
             let comparable = results.map(\.response).filter {
                 $0.compactRevision == response.compactRevision && $0.header?.clusterID == response.header?.clusterID
@@ -84,7 +85,7 @@ extension Evidence {
 
             // The "own" field says that this member's data differs, rather than a peer's that it's reporting on.
             let text = "hash \(response.hash) at revision \(request.revision) differs from the majority's"
-            run.addFact(.hashMismatch, text, ["own": "true"], from: run.facts[0].file)
+            process.addEvent(.hashMismatch, text, ["own": "true"], from: process.events[0].file)
         }
     }
 
@@ -92,20 +93,21 @@ extension Evidence {
     private mutating func addFailure(_ error: String, at endpoint: String) {
         let text = "no response: \(error)"
         let errorBytes = ByteSlice(utf8: error)
-        let fact = Fact(.status, text, ["error": text], file: endpoint, time: Timestamp.now, member: endpoint)
-        externalFacts.append(fact)
-        warnings.append(fact.classified(as: KnownMessages.entry(for: errorBytes.view, isAboutEtcd: true)))
+        let event = LoggedEvent(.status, text, ["error": text], file: endpoint, time: Timestamp.now, member: endpoint)
+        externalEvents.append(event)
+        warnings.append(event.classified(as: KnownMessages.entry(for: errorBytes.view, isAboutEtcd: true)))
     }
 
-    /// Adds and returns a run that holds the member's identity, Raft state and active alarms.
-    private mutating func addRun(for status: StatusResponse, at endpoint: String) -> ProcessRun {
-        let run = ProcessRun()
-        run.id = "\(status.header?.memberID ?? .none)"
-        run.member = endpoint
-        run.end = Timestamp.now
+    /// Adds and returns a process that holds the member's identity, Raft state and active alarms.
+    private mutating func addProcess(for status: StatusResponse, at endpoint: String) -> LoggedProcess {
+        let process = LoggedProcess()
+        process.id = "\(status.header?.memberID ?? .none)"
+        process.member = endpoint
+        process.end = Timestamp.now
 
         let cluster = "\(status.header?.clusterID ?? .none)"
-        run.addFact(.identified, "member \(run.id) of cluster \(cluster)", ["cluster-id": cluster], from: endpoint)
+        process.addEvent(
+            .identified, "member \(process.id) of cluster \(cluster)", ["cluster-id": cluster], from: endpoint)
 
         let leader = status.leader == .none ? "no leader" : "leader \(status.leader)"
         let fields: KeyValuePairs = [
@@ -114,36 +116,37 @@ extension Evidence {
             "is-learner": "\(status.isLearner)",
             "has-leader": "\(status.leader != .none)",
         ]
-        run.addFact(.status, "\(leader), term \(status.raftTerm), index \(status.raftIndex)", fields, from: endpoint)
+        process.addEvent(
+            .status, "\(leader), term \(status.raftTerm), index \(status.raftIndex)", fields, from: endpoint)
 
         // etcd's status API reports alarms as strings.
         for error in status.errors {
             if error.containsAny("NOSPACE") {
-                run.addFact(.noSpace, error, from: endpoint)
+                process.addEvent(.noSpace, error, from: endpoint)
             } else if error.containsAny("CORRUPT") {
-                run.addFact(.hashMismatch, error, from: endpoint)
+                process.addEvent(.hashMismatch, error, from: endpoint)
             }
         }
 
         statuses.append(MemberStatus(status, from: endpoint))
-        runs.append(run)
-        return run
+        processes.append(process)
+        return process
     }
 
     /// Records the cluster's membership as this endpoint sees it, unless the request fails.
-    private mutating func addMemberList(from client: EtcdCaller, at endpoint: String, to run: ProcessRun) {
+    private mutating func addMemberList(from client: EtcdCaller, at endpoint: String, to process: LoggedProcess) {
         guard let members = try? client.call(MemberListRequest()).members else { return }
 
         // List the voters the way Raft logs them, as decimal IDs.
         let voters = members.filter { !$0.isLearner }.map { "\($0.id.rawValue)" }.joined(separator: " ")
         if !voters.isEmpty {
-            run.addFact(.configuration, "lists \(members.count) members", ["voters": voters], from: endpoint)
+            process.addEvent(.configuration, "lists \(members.count) members", ["voters": voters], from: endpoint)
         }
 
         for member in members where !member.name.isEmpty {
             let urls = member.peerURLs.joined(separator: ",")
             let fields: KeyValuePairs = ["peer": "\(member.id)", "name": member.name, "added-peer-peer-urls": urls]
-            run.addFact(.memberAdded, "lists \(member.name)", fields, from: endpoint)
+            process.addEvent(.memberAdded, "lists \(member.name)", fields, from: endpoint)
             clientURLs[member.name] = member.clientURLs.first
         }
     }
@@ -163,11 +166,11 @@ extension Evidence {
     }
 }
 
-extension ProcessRun {
-    /// Appends a fact that cites the endpoint and carries the time of its status response.
-    fileprivate func addFact(
-        _ kind: Fact.Kind, _ text: String, _ fields: KeyValuePairs<String, String> = [:], from endpoint: String
+extension LoggedProcess {
+    /// Appends an event that cites the endpoint and carries the time of its status response.
+    fileprivate func addEvent(
+        _ kind: LoggedEvent.Kind, _ text: String, _ fields: KeyValuePairs<String, String> = [:], from endpoint: String
     ) {
-        facts.append(Fact(kind, text, fields, file: endpoint, time: end))
+        events.append(LoggedEvent(kind, text, fields, file: endpoint, time: end))
     }
 }

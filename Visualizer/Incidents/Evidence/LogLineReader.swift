@@ -10,7 +10,7 @@
 //
 // The reader turns both into a plain prefix followed by the original line, which is what `LogLine` expects.
 //
-// READ NEXT  RunTracker.swift
+// READ NEXT  ProcessTracker.swift
 
 import Bytes
 

@@ -23,7 +23,7 @@ package struct MemberStatus {
     }
 
     /// The citation for this status in a report.
-    package let fact: Fact
+    package let event: LoggedEvent
     /// Empty if the output doesn't include it.
     package let endpoint: String
     /// The member ID in hex.
@@ -44,7 +44,7 @@ package struct MemberStatus {
     /// The hash of the keys, and the revisions that it covers.
     package private(set) var hash: (value: String, revisions: String)?
 
-    package var member: String { fact.member }
+    package var member: String { event.member }
 
     package var kind: Kind {
         if hash != nil { return .hash }
@@ -52,7 +52,7 @@ package struct MemberStatus {
     }
 
     private init(_ text: String, id: String, endpoint: String, file: String, line: Int = 0) {
-        self.fact = Fact(.measured, text, file: file, line: line)
+        self.event = LoggedEvent(.measured, text, file: file, line: line)
         self.endpoint = endpoint
         self.id = id
     }

@@ -1,7 +1,7 @@
 // MessagePattern.swift: recognizes the log messages of etcd 3.3 to 3.7 that the diagnostic checks rely on.
 //
 // Newer versions log a fixed message with JSON fields, while older ones put the values into a sentence. The patterns
-// here map both to the same kind of `Fact`, and extract a sentence's values under the newer field names:
+// here map both to the same kind of `LoggedEvent`, and extract a sentence's values under the newer field names:
 //
 //     pattern   sync duration of {took},
 //     message   sync duration of 1.2s, expected less than 1s     -->  slowFsync, with took = "1.2s"
@@ -15,7 +15,7 @@
 import Bytes
 
 struct MessagePattern: Sendable {
-    private static let table: KeyValuePairs<Fact.Kind, [String]> = [
+    private static let table: KeyValuePairs<LoggedEvent.Kind, [String]> = [
         .flags: ["Running: "],
         .launched: ["configuring peer listeners", "etcd Version: {etcd-version}"],
         .certificates: [
@@ -135,8 +135,8 @@ struct MessagePattern: Sendable {
 
     /// What a message reports, and the values extracted from it.
     struct Match {
-        let kind: Fact.Kind
-        var fields: [Fact.Field] = []
+        let kind: LoggedEvent.Kind
+        var fields: [LoggedEvent.Field] = []
     }
 
     private struct Placeholder {
@@ -146,12 +146,12 @@ struct MessagePattern: Sendable {
         let terminator: ByteSlice
     }
 
-    private let kind: Fact.Kind
+    private let kind: LoggedEvent.Kind
     /// The literal text before the first placeholder.
     private let prefix: ByteSlice
     private let placeholders: [Placeholder]
 
-    private init(_ kind: Fact.Kind, _ pattern: String) {
+    private init(_ kind: LoggedEvent.Kind, _ pattern: String) {
         // Splitting at the braces leaves literal text at even indexes and placeholder names at odd ones.
         let parts = pattern.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.map(String.init)
         self.kind = kind
@@ -172,7 +172,7 @@ struct MessagePattern: Sendable {
 
         for pattern in patternsByFirstByte[Int(text[0])] where text.starts(with: pattern.prefix.view) {
             guard var fields = pattern.captureFields(in: text) else { continue }
-            if hasID { fields.append(Fact.Field(name: "id", value: message.prefix(idLength).lossyText)) }
+            if hasID { fields.append(LoggedEvent.Field(name: "id", value: message.prefix(idLength).lossyText)) }
             return Match(kind: pattern.kind, fields: fields)
         }
         return nil
@@ -181,20 +181,20 @@ struct MessagePattern: Sendable {
     /// Whether the text starts with one of Raft's election messages, complete with the member's ID.
     static func isElection(_ text: ByteView) -> Bool {
         guard let match = match(of: text) else { return false }
-        return Fact.Kind.elections.contains(match.kind) && match.fields.contains { $0.name == "id" }
+        return LoggedEvent.Kind.elections.contains(match.kind) && match.fields.contains { $0.name == "id" }
     }
 
     /// Extracts the placeholders' values from a message that starts with `prefix`. Nil if the rest doesn't match.
-    private func captureFields(in message: ByteView) -> [Fact.Field]? {
+    private func captureFields(in message: ByteView) -> [LoggedEvent.Field]? {
         var remaining = message.dropFirst(prefix.count)
-        var fields: [Fact.Field] = []
+        var fields: [LoggedEvent.Field] = []
         for placeholder in placeholders {
             let terminator = placeholder.terminator.view
             let length = terminator.isEmpty ? remaining.count : remaining.find(terminator)
             guard let length else { return nil }
 
             if !placeholder.name.isEmpty {
-                fields.append(Fact.Field(name: placeholder.name, value: remaining.prefix(length).lossyText))
+                fields.append(LoggedEvent.Field(name: placeholder.name, value: remaining.prefix(length).lossyText))
             }
             remaining = remaining.dropFirst(length + terminator.count)
         }

@@ -72,7 +72,7 @@ package struct MetricsScrape {
     }
 
     /// Returns a citation with the name and value of each sample, skipping those that the scrape doesn't have.
-    package func cite(_ names: String...) -> [[Fact]] {
+    package func cite(_ names: String...) -> [[LoggedEvent]] {
         names.compactMap { name in
             guard let value = samples[name]?.value else { return nil }
             let formatted = value == value.rounded() ? "\(Int(value))" : "\(value)"
@@ -80,8 +80,9 @@ package struct MetricsScrape {
         }
     }
 
-    /// Returns a citation, the facts that a report quotes as one item. It shows `text` and points to the sample's line.
-    package func cite(_ name: String, as text: String) -> [Fact] {
-        [Fact(.measured, text, file: file, line: samples[name]?.line ?? 0, member: member)]
+    /// Returns a citation, the events that a report quotes as one item. It shows `text` and points to the sample's
+    /// line.
+    package func cite(_ name: String, as text: String) -> [LoggedEvent] {
+        [LoggedEvent(.measured, text, file: file, line: samples[name]?.line ?? 0, member: member)]
     }
 }

@@ -1,12 +1,12 @@
-// ServerLogParser.swift: extracts facts and warnings from a log file or terminal transcript.
+// ServerLogParser.swift: extracts events and warnings from a log file or terminal transcript.
 //
 // The input is whatever an operator had at hand, so it can mix server logs, shell sessions and other programs' output.
 // The parser makes one pass, and treats each line as one of four things:
 //
-//     a server's log line       becomes a fact in that process's run if it's fatal or matches a `MessagePattern`
+//     a server's log line       becomes an event of that process if it's fatal or matches a `MessagePattern`
 //     host$ etcdctl put a 1     is a shell command
 //     what follows a command    is its output, even if it looks like a log line, since etcdutl prints those too
-//     anything else             only becomes a fact if it's an etcd client error or reports that etcd ran out of memory
+//     anything else             only counts if it's an etcd client error or reports that etcd ran out of memory
 //
 // Separately, a line counts as a warning if it matches the catalog of known errors, or if a server logged it at
 // warning level or above. Shell commands and stored values printed by etcdctl never do.
@@ -23,18 +23,18 @@ struct ServerLogParser {
     /// We take a file up to this long to be a hand-picked excerpt. A higher limit would let in more unrelated errors.
     private static let maxExcerptLines = 50
 
-    /// One run for each server process in the file.
-    var runs: [ProcessRun] { runTracker.runs }
+    /// The server processes in the file.
+    var processes: [LoggedProcess] { processTracker.processes }
     /// Shell commands, and output from clients and the kernel.
-    private(set) var externalFacts: [Fact] = []
-    /// The warnings that don't belong to any run.
-    private(set) var warnings: [Fact] = []
+    private(set) var externalEvents: [LoggedEvent] = []
+    /// The warnings that don't belong to any process.
+    private(set) var warnings: [LoggedEvent] = []
 
     private let file: String
-    private var runTracker = RunTracker()
+    private var processTracker = ProcessTracker()
     /// Warnings that any program could have written. We decide whether to keep them at the end of the file.
-    private var uncertainWarnings: [Fact] = []
-    private var lastCommand: Fact?
+    private var uncertainWarnings: [LoggedEvent] = []
+    private var lastCommand: LoggedEvent?
     /// Whether we're reading the output of etcdctl or etcdutl.
     private var isToolOutput = false
     /// The key or key prefix that `lastCommand` gets or watches, if any.
@@ -43,7 +43,7 @@ struct ServerLogParser {
     /// The Unix time of the last log line or prompt that had a timestamp. Lines without one inherit it.
     private var time = 0.0
 
-    /// Parses all of `text`. The facts cite `file` as their source.
+    /// Parses all of `text`. The events cite `file` as their source.
     init(_ text: ByteSlice, file: String) {
         self.file = file
         var reader = LogLineReader(text)
@@ -87,7 +87,7 @@ struct ServerLogParser {
             let entry = KnownMessages.entry(for: rawLine.view, isAboutEtcd: true)
             addOutput(line.message, json: line.json, loggedAt: time, entry: entry)
         } else if let match {
-            addServerFact(line, match: match, isLocalTime: timestamp?.hasZone == false)
+            addServerEvent(line, match: match, isLocalTime: timestamp?.hasZone == false)
         } else if line.isFromServer {
             readUnrecognizedServerLine(line)
         } else {
@@ -102,7 +102,7 @@ struct ServerLogParser {
         return line.timestamp ?? Timestamp(syslog: line.prefix.view, before: Timestamp.now)
     }
 
-    private static let kindsUsableWhenTruncated: [Fact.Kind] = [.slowRequest, .slowFsync, .stopping]
+    private static let kindsUsableWhenTruncated: [LoggedEvent.Kind] = [.slowRequest, .slowFsync, .stopping]
 
     /// Returns the event that a line reports, or nil if it isn't one that the diagnostic checks can use.
     private static func recognize(_ line: LogLine) -> MessagePattern.Match? {
@@ -114,7 +114,7 @@ struct ServerLogParser {
             return MessagePattern.Match(kind: line.json.jsonField("alarm") == "CORRUPT" ? .hashMismatch : .noSpace)
         }
         if line.message == "leadership changed", let leader = line.json.jsonField("leader") {
-            let fields = [Fact.Field(name: "peer", value: leader.lossyText)]
+            let fields = [LoggedEvent.Field(name: "peer", value: leader.lossyText)]
 
             // Omitting the initial matches both candidates and pre-candidates, however they're capitalized.
             let isCandidate = line.json.jsonField("role")?.lossyText.containsAny("andidate") == true
@@ -129,70 +129,70 @@ struct ServerLogParser {
         return match
     }
 
-    private mutating func addServerFact(_ line: LogLine, match: MessagePattern.Match, isLocalTime: Bool) {
-        let fact = Fact(
+    private mutating func addServerEvent(_ line: LogLine, match: MessagePattern.Match, isLocalTime: Bool) {
+        let event = LoggedEvent(
             match.kind, line.message, json: line.json, fields: match.fields, file: file, line: lineNumber, time: time)
-        let run = runTracker.run(for: fact, from: LogLine.sourceName(in: line.prefix))
-        run.isLocalTime = isLocalTime
-        run.facts.append(fact)
-        run.end = time
+        let process = processTracker.process(for: event, from: LogLine.sourceName(in: line.prefix))
+        process.isLocalTime = isLocalTime
+        process.events.append(event)
+        process.end = time
 
         // Take the first member ID we see, but let the startup line that announces the ID override it.
-        let shouldUpdateID = run.id.isEmpty || fact.kind == .identified
-        if shouldUpdateID, let id = fact["id"] ?? fact["local-member-id"] { run.id = id }
+        let shouldUpdateID = process.id.isEmpty || event.kind == .identified
+        if shouldUpdateID, let id = event["id"] ?? event["local-member-id"] { process.id = id }
 
         // Lines that we only want for their revision, such as etcd's request traces, are never treated as warnings.
-        guard fact.kind != .revisionSeen else { return }
-        Self.classify(fact, from: line)
-        if Self.isWarning(fact, from: line) { run.warnings.append(fact) }
+        guard event.kind != .revisionSeen else { return }
+        Self.classify(event, from: line)
+        if Self.isWarning(event, from: line) { process.warnings.append(event) }
     }
 
     /// A line that matches no pattern still shows that the process was alive, and may be a warning.
     private mutating func readUnrecognizedServerLine(_ line: LogLine) {
-        let run = runTracker.currentRuns[LogLine.sourceName(in: line.prefix)]
-        run?.end = time
+        let process = processTracker.currentProcesses[LogLine.sourceName(in: line.prefix)]
+        process?.end = time
 
-        let fact = Fact(.warning, line.message, json: line.json, file: file, line: lineNumber, time: time)
-        Self.classify(fact, from: line)
-        guard Self.isWarning(fact, from: line) else { return }
-        if let run {
-            run.warnings.append(fact)
+        let event = LoggedEvent(.warning, line.message, json: line.json, file: file, line: lineNumber, time: time)
+        Self.classify(event, from: line)
+        guard Self.isWarning(event, from: line) else { return }
+        if let process {
+            process.warnings.append(event)
         } else {
-            warnings.append(fact)
+            warnings.append(event)
         }
     }
 
-    private static func isWarning(_ fact: Fact, from line: LogLine) -> Bool {
-        fact.entry != nil || line.isSevere || line.isWarning
+    private static func isWarning(_ event: LoggedEvent, from line: LogLine) -> Bool {
+        event.entry != nil || line.isSevere || line.isWarning
     }
 
     private static let slowRequestEntry = KnownMessages["slow-request"]
 
-    /// Sets the severity, catalog entry and context of a fact from a server's log.
-    private static func classify(_ fact: Fact, from line: LogLine) {
-        fact.isSevere = line.isSevere
+    /// Sets the severity, catalog entry and context of an event from a server's log.
+    private static func classify(_ event: LoggedEvent, from line: LogLine) {
+        event.isSevere = line.isSevere
 
         // A user's key can contain any phrase. So we only search the message and its error or alarm, and don't search
         // slow requests at all, since their message can quote a key.
-        if fact.kind == .slowRequest {
-            fact.entry = slowRequestEntry
+        if event.kind == .slowRequest {
+            event.entry = slowRequestEntry
             return
         }
         var searchText = line.message
         if let detail = line.json.jsonField("error") ?? line.json.jsonField("alarm") {
             searchText = ByteSlice(line.message.array + [UInt8(ascii: " ")] + detail.array)
         }
-        fact.entry = KnownMessages.entry(for: searchText.view, isAboutEtcd: true)
+        event.entry = KnownMessages.entry(for: searchText.view, isAboutEtcd: true)
 
         // An entry that calls the message harmless can't explain a fatal error.
-        if line.isFatal, fact.entry?.rank == .notice { fact.entry = nil }
+        if line.isFatal, event.entry?.rank == .notice { event.entry = nil }
 
         // Go errors read "operation: reason". If the entry only matches the reason, we don't know what failed.
-        if fact.kind == .warning, let entry = fact.entry {
+        if event.kind == .warning, let entry = event.entry {
             let operationEnd = line.message.view.find(": ") ?? line.message.count
             let operationEntry = KnownMessages.entry(
                 for: searchText.view, isAboutEtcd: true, beginningBefore: operationEnd)
-            if operationEntry !== entry { fact.context = .unknownOperation }
+            if operationEntry !== entry { event.context = .unknownOperation }
         }
     }
 
@@ -210,7 +210,7 @@ struct ServerLogParser {
         if !isToolOutput, addGoRuntimeError(line) { return }
 
         // What follows a command other than etcd's tools only counts as its output if no server log has appeared yet.
-        let followsCommand = isToolOutput || (lastCommand != nil && runs.isEmpty)
+        let followsCommand = isToolOutput || (lastCommand != nil && processes.isEmpty)
         let isOutput = Self.externalErrorMarkers.contains(where: text.includes) || (followsCommand && !text.isEmpty)
         let loggedTime = Timestamp(text)?.seconds
         guard isOutput else { return addWarningIfKnown(line, time: loggedTime ?? time) }
@@ -241,10 +241,10 @@ struct ServerLogParser {
     private mutating func addCommand(_ line: ByteSlice, promptEnd: Int) {
         if let timestamp = Timestamp(line.view) { time = timestamp.seconds }
         let commandText = line.dropFirst(promptEnd + "$ ".utf8.count)
-        let command = Fact(.command, commandText, file: file, line: lineNumber, time: time)
+        let command = LoggedEvent(.command, commandText, file: file, line: lineNumber, time: time)
         let promptWords = line.view.prefix(promptEnd).lossyText.split(separator: " ")
         command.member = String(promptWords.last ?? "")
-        externalFacts.append(command)
+        externalEvents.append(command)
 
         lastCommand = command
         isToolOutput = command.mentions(["etcdctl ", "etcdutl "])
@@ -261,32 +261,34 @@ struct ServerLogParser {
     /// Whether the previous line was a key printed by etcdctl. If so, this line is its value, which is user data even
     /// if it looks like an error.
     private var expectsStoredValue: Bool {
-        guard let queriedKey, let previous = externalFacts.last else { return false }
+        guard let queriedKey, let previous = externalEvents.last else { return false }
         guard previous.kind == .output, previous.line == lineNumber - 1 else { return false }
         return previous.message.hasPrefix(queriedKey) && !previous.message.containsAny(" ")
     }
 
-    /// Adds a Go panic or HTTP accept error to the current run. These bypass etcd's logger, so they lack its format.
-    /// Returns false if the line is neither, or its source has no run.
+    /// Adds a Go panic or HTTP accept error to the current process. These bypass etcd's logger, so they lack its
+    /// format. Returns false if the line is neither, or its source has no process.
     private func addGoRuntimeError(_ line: ByteSlice) -> Bool {
         let panicStart = line.view.startOfPanic
         guard let start = panicStart ?? line.view.find("http: Accept") else { return false }
-        guard let run = runTracker.currentRuns[LogLine.sourceName(in: line.prefix(start))] else { return false }
+        guard let process = processTracker.currentProcesses[LogLine.sourceName(in: line.prefix(start))] else {
+            return false
+        }
 
         let message = line.dropFirst(start)
         let isFatal = panicStart != nil
-        let fact = Fact(isFatal ? .fatal : .warning, message, file: file, line: lineNumber, time: run.end)
-        fact.entry = KnownMessages.entry(for: message.view, isAboutEtcd: true)
-        fact.isSevere = true
-        if isFatal { run.facts.append(fact) }
-        run.warnings.append(fact)
+        let event = LoggedEvent(isFatal ? .fatal : .warning, message, file: file, line: lineNumber, time: process.end)
+        event.entry = KnownMessages.entry(for: message.view, isAboutEtcd: true)
+        event.isSevere = true
+        if isFatal { process.events.append(event) }
+        process.warnings.append(event)
         return true
     }
 
     /// Records a line that we can't attribute to a server, provided that it matches the catalog.
     private mutating func addWarningIfKnown(_ line: ByteSlice, time: Double) {
         guard let match = UnattributedMatch.find(in: line, isToolOutput: isToolOutput) else { return }
-        let warning = Fact(.warning, line, file: file, line: lineNumber, time: time)
+        let warning = LoggedEvent(.warning, line, file: file, line: lineNumber, time: time)
             .classified(as: match.entry, in: match.context)
         if match.mayBeUnrelated {
             uncertainWarnings.append(warning)
@@ -298,16 +300,16 @@ struct ServerLogParser {
     /// Records a line of client or kernel output. It's also a warning if it has a catalog entry.
     private mutating func addOutput(
         _ message: ByteSlice, json: ByteSlice = ByteSlice(), loggedAt loggedTime: Double?, entry: KnownMessage?,
-        context: Fact.Context = .known
+        context: LoggedEvent.Context = .known
     ) {
         // Output without a timestamp inherits the last one, and "is-later" tells the report that it's a lower bound.
-        var fields = [Fact.Field(name: "command", value: lastCommand?.message ?? "")]
-        if loggedTime == nil { fields.append(Fact.Field(name: "is-later", value: "true")) }
+        var fields = [LoggedEvent.Field(name: "command", value: lastCommand?.message ?? "")]
+        if loggedTime == nil { fields.append(LoggedEvent.Field(name: "is-later", value: "true")) }
 
-        let fact = Fact(
+        let event = LoggedEvent(
             .output, message, json: json, fields: fields, file: file, line: lineNumber, time: loggedTime ?? time)
-        fact.member = lastCommand?.member ?? ""
-        externalFacts.append(fact.classified(as: entry, in: context))
-        if entry != nil { warnings.append(fact) }
+        event.member = lastCommand?.member ?? ""
+        externalEvents.append(event.classified(as: entry, in: context))
+        if entry != nil { warnings.append(event) }
     }
 }

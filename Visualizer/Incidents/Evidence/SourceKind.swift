@@ -71,7 +71,7 @@ package enum SourceKind: Equatable {
     package static func isServerLog(_ path: String) -> Bool {
         var start = ByteBuffer()
         _ = try? disk.open(path, .reading).read(sampleBytes, at: 0, into: &start)
-        return !ServerLogParser(start.slice(), file: path).runs.isEmpty
+        return !ServerLogParser(start.slice(), file: path).processes.isEmpty
     }
 
     private static func hasBoltHeader(_ path: String) -> Bool {

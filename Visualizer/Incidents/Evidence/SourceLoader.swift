@@ -209,12 +209,12 @@ extension Evidence {
         // The same text can hold both log lines and the output of `endpoint status`.
         let log = ServerLogParser(text, file: file)
         let printedStatuses = MemberStatus.all(in: text, file: file)
-        runs += log.runs
-        externalFacts += log.externalFacts
+        processes += log.processes
+        externalEvents += log.externalEvents
         warnings += log.warnings
         statuses += printedStatuses
 
-        if log.runs.isEmpty, log.externalFacts.isEmpty, log.warnings.isEmpty, printedStatuses.isEmpty {
+        if log.processes.isEmpty, log.externalEvents.isEmpty, log.warnings.isEmpty, printedStatuses.isEmpty {
             sourceErrors.append("\(file) contains nothing about etcd that helps the diagnosis")
         }
     }

@@ -109,7 +109,7 @@ package struct StoredData {
     }
 
     /// Returns a citation that attributes `text` to this directory or snapshot.
-    package func cite(_ text: String) -> [Fact] { [Fact(.measured, text, file: file, member: member)] }
+    package func cite(_ text: String) -> [LoggedEvent] { [LoggedEvent(.measured, text, file: file, member: member)] }
 
     /// Reads a data directory, or a snapshot if `memberDirectory` is nil. Throws only if the files are locked or
     /// inaccessible. Corruption is evidence, so it's recorded in `problems` instead.

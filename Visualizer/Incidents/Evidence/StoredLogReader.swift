@@ -8,7 +8,7 @@
 //
 // COST     That of `etcdutl recover`: each log's entries since its snapshot are in memory, plus a few dozen bytes for
 //          every older entry in its WAL.
-// READ NEXT  TraceFacts.swift
+// READ NEXT  TracedEvents.swift
 
 import Bytes
 import CommandTree

@@ -12,7 +12,7 @@ import KnownMessages
 /// A catalog match in a line that we can't attribute to an etcd server.
 struct UnattributedMatch {
     let entry: KnownMessage
-    let context: Fact.Context
+    let context: LoggedEvent.Context
     /// Whether the line may have nothing to do with etcd. `ServerLogParser` drops most such matches from long logs.
     let mayBeUnrelated: Bool
 

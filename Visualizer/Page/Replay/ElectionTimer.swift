@@ -11,7 +11,7 @@
 //     after a gap             One of the lost events may have drawn a new timeout.
 //     without a tick length   Timeouts are counted in ticks, and some traces don't say how long those are.
 //
-// READ NEXT  HeadlineFacts.swift
+// READ NEXT  HeadlineRows.swift
 
 import Identifiers
 import Trace

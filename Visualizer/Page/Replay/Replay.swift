@@ -2,16 +2,16 @@
 //
 // A replay lets you move forward and backward through a run and see the cluster's state after each event:
 //
-//     CausalHistory --Recording--> tables of facts --JSON--.
+//     CausalHistory --Recording--> tables --JSON-----------.
 //                                                          +--> a single file that works offline
 //     ReplayPage: HTML, CSS, JavaScript -------------------'
 //
 // The page itself draws no conclusions about the cluster. This module computes everything in advance, using the same
-// code as the diagrams, and stores it as steps and facts. A step is one event, in event list order. A fact is something
-// that's true for a range of steps, such as "n2 is a candidate in term 3" or "entry 7 is in n1's Raft log". To show a
-// step, the page just looks up the facts whose range includes it.
+// code as the diagrams, and stores it in tables. The events are numbered in the order of the event list, and each row
+// says something that's true for a range of events, such as "n2 is a candidate in term 3" or "entry 7 is in n1's Raft
+// log". To show an event, the page just looks up the rows whose range includes it.
 //
-// A long history is split into chapters. Each chapter contains every fact that holds during any of its steps, so the
+// A long history is split into chapters. Each chapter contains every row that holds during any of its events, so the
 // page only has to read one chapter at a time.
 //
 // The sandbox and the live page use the same format. They request a new, short replay whenever their cluster advances.
@@ -19,7 +19,7 @@
 // RULES    Replay-T1  Keys, values and names are always treated as text, so they can't inject markup. The JSON contains
 //              no `<`, and the page never parses them as HTML.
 // SHOWN BY   test_replays.py
-// READ NEXT  FactTable.swift
+// READ NEXT  Table.swift
 
 import Bytes
 package import Diagrams
@@ -28,7 +28,7 @@ package import TraceModel
 
 /// A history, prepared for the page.
 package struct Replay: Sendable {
-    /// The most steps in one chapter.
+    /// The most events in one chapter.
     static let chapterLength = 100_000
 
     private let title: String
@@ -62,14 +62,14 @@ package struct Replay: Sendable {
 
     private var chapters: [String] {
         recordings.flatMap { recording in
-            Self.chapterRanges(of: recording).map { steps in Self.encode { recording.write(steps, to: &$0) } }
+            Self.chapterRanges(of: recording).map { events in Self.encode { recording.write(events, to: &$0) } }
         }
     }
 
     /// Splits a recording's steps into chapters. An empty recording still gets one.
     private static func chapterRanges(of recording: Recording) -> [Range<Int>] {
-        stride(from: 0, to: max(1, recording.stepCount), by: chapterLength).map { start in
-            start..<min(recording.stepCount, start + chapterLength)
+        stride(from: 0, to: max(1, recording.eventCount), by: chapterLength).map { start in
+            start..<min(recording.eventCount, start + chapterLength)
         }
     }
 
@@ -77,10 +77,10 @@ package struct Replay: Sendable {
     private func writeContents(to json: inout JSONWriter) {
         json.beginObject()
         json.field("title", .text(title))
-        json.field("isQuiz", FactValue(predicts))
-        json.field("chapterLength", FactValue(Self.chapterLength))
+        json.field("isQuiz", Cell(predicts))
+        json.field("chapterLength", Cell(Self.chapterLength))
         if recordings.count == 2 {
-            json.field("firstDifference", FactValue(recordings[0].firstDifference(from: recordings[1])))
+            json.field("firstDifference", Cell(recordings[0].firstDifference(from: recordings[1])))
         }
 
         json.key("recordings")
@@ -90,7 +90,7 @@ package struct Replay: Sendable {
             recording.writeSummary(to: &json)
             json.key("chapterTimes")
             json.beginArray()
-            for steps in Self.chapterRanges(of: recording) { json.number(recording.time(ofStep: steps.lowerBound)) }
+            for events in Self.chapterRanges(of: recording) { json.number(recording.time(ofEvent: events.lowerBound)) }
             json.endArray()
             json.endObject()
         }

@@ -1,19 +1,19 @@
 // ReplayContext.swift: translates a history's events, members and timestamps into the numbers that the page uses.
 //
-// A `CausalHistory` identifies events by index and members by ID. The replay page numbers the events it shows as
-// consecutive steps, refers to members by their column, and measures time from the start of its timeline. Everything
-// that collects data for the page (Recording.swift) shares one `ReplayContext`, so that their numbers agree.
+// A `CausalHistory` identifies events by index and members by ID. The replay page numbers the events it shows
+// consecutively, refers to members by their column, and measures time from the start of its timeline. Everything that
+// collects data for the page (Recording.swift) shares one `ReplayContext`, so that their numbers agree.
 //
-// READ NEXT  MemberFacts.swift
+// READ NEXT  MemberRows.swift
 
 import Diagrams
 import Identifiers
 import Trace
 import TraceModel
 
-/// A history with its events numbered as steps.
+/// A history with its events numbered in the order that the page shows them.
 struct ReplayContext: Sendable {
-    private static let noStep = -1
+    private static let skipped = -1
     private static let nanosecondsPerMicrosecond: Int64 = 1000
     /// High enough to show keys in full, so that different keys don't look the same.
     private static let keyLengthLimit = 4096
@@ -23,10 +23,10 @@ struct ReplayContext: Sendable {
     let narrator: Narrator
     /// Selects the keys to show.
     let filter: Filter
-    /// Each step's event, as an index into `history`.
+    /// The events that the replay shows, as indexes into `history`.
     let events: [Int]
-    /// The inverse of `events`, with `noStep` for the events that the replay skips.
-    private var stepsByEvent: [Int]
+    /// The inverse of `events`, with `skipped` for the events that the replay skips.
+    private var numbersByEvent: [Int]
     private let columns: [MemberID: Int]
     /// When the run's first cluster began, if the timeline shows several. Times then count from there.
     private let runStart: Int64?
@@ -38,15 +38,15 @@ struct ReplayContext: Sendable {
         narrator = Narrator(request)
         filter = request.filter
         self.events = events
-        stepsByEvent = Array(repeating: Self.noStep, count: history.count)
-        for (step, event) in events.enumerated() { stepsByEvent[event] = step }
+        numbersByEvent = Array(repeating: Self.skipped, count: history.count)
+        for (number, event) in events.enumerated() { numbersByEvent[event] = number }
         columns = Dictionary(uniqueKeysWithValues: names.members.enumerated().map { column, id in (id, column) })
     }
 
-    /// An event's step number, or nil if the replay skips it.
-    func step(of event: Int?) -> Int? {
-        guard let event, stepsByEvent[event] != Self.noStep else { return nil }
-        return stepsByEvent[event]
+    /// An event's number in the replay, or nil if the replay skips it.
+    func number(of event: Int?) -> Int? {
+        guard let event, numbersByEvent[event] != Self.skipped else { return nil }
+        return numbersByEvent[event]
     }
 
     /// The position of a member from left to right, or -1 if the traces know nothing about it.
@@ -67,14 +67,15 @@ struct ReplayContext: Sendable {
 }
 
 /// One trace event, with its position in the replay and its description.
-struct ReplayStep {
+struct ReplayEvent {
     let number: Int
     let occurrence: AnnotatedEvent
     /// The column of the member that the event happened on.
     let member: Int
     var narration: Narration
 
-    var event: Int { occurrence.event }
+    /// Its index in the history.
+    var index: Int { occurrence.event }
     var record: TraceRecord { occurrence.record }
 
     /// Whether the event only sends or receives a message. Most events do, and they change neither a role nor a log.
@@ -85,6 +86,6 @@ struct ReplayStep {
         }
     }
 
-    /// Whether the event is one of these milestones, such as a crash or a commit.
-    func isAny(of milestones: [Milestone]) -> Bool { occurrence.milestone.map(milestones.contains) ?? false }
+    /// Whether the event has one of these meanings, such as a crash or a commit.
+    func isAny(of meanings: [EventMeaning]) -> Bool { occurrence.meaning.map(meanings.contains) ?? false }
 }

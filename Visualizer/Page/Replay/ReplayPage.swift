@@ -5,8 +5,8 @@
 // modules then import each other as usual. They're in the ReplayPage directory:
 //
 //     Start.js         reads the data and connects the parts
-//     Model/           decodes the facts (ChapterFacts.js) and computes the scene at any time (ClusterAnimation.js)
-//     Controls/        the current step and the settings (Viewer.js), and everything that changes them
+//     Model/           decodes the rows (ChapterRows.js) and computes the scene at any time (ClusterAnimation.js)
+//     Controls/        the current event and the settings (Viewer.js), and everything that changes them
 //     Views/           the overview that a replay opens with, the timeline below it, and the code beside it
 //     Views/Ring/      the members in a ring, which the sandbox and the live page also use
 //     Views/Details/   the detailed views of messages, logs, keys and requests (HistoryPane.js)
@@ -20,11 +20,11 @@ import EmbeddedFiles
 package enum ReplayPage {
     /// The replay's JavaScript modules, starting with the entry point. Each must also be listed in files.c.
     private static let modules = [
-        "Start.js", "ChapterFacts.js", "Viewer.js", "HistoryPane.js", "Elements.js", "TimeAxis.js", "MembersView.js",
+        "Start.js", "ChapterRows.js", "Viewer.js", "HistoryPane.js", "Elements.js", "TimeAxis.js", "MembersView.js",
         "LogsView.js", "KeysView.js", "RequestView.js", "CaptionView.js", "Controls.js", "Search.js", "URLState.js",
         "Timeline.js", "Overview.js", "ClusterAnimation.js", "Packets.js", "Ring.js", "RingLayout.js", "RingMember.js",
         "Numbers.js", "RingCard.js", "RingClient.js", "RingLog.js", "RingPacket.js", "RingPaths.js", "Symbols.js",
-        "TimelineLayout.js", "FrameLoop.js", "Keyboard.js", "MessageArrows.js", "StepFilter.js", "StepReader.js",
+        "TimelineLayout.js", "FrameLoop.js", "Keyboard.js", "MessageArrows.js", "EventFilter.js", "EventReader.js",
         "CodePane.js",
     ]
 

@@ -4,7 +4,7 @@
 // contents, and the others are chapters. We hand them to a viewer, which holds the page's state, and connect the
 // controls and views to it.
 //
-// READ NEXT  ChapterFacts.js
+// READ NEXT  ChapterRows.js
 
 import { connectControls } from "Controls.js";
 import { byID } from "Elements.js";

@@ -1,7 +1,7 @@
 // ReplayData.js: the types of the JSON that Replay.swift writes.
 //
-// A replay is a table of contents followed by chapters. A chapter holds tables of facts, and each fact is true for a
-// range of steps. A step is one trace event. Times are microseconds since the first step.
+// A replay is a table of contents followed by chapters. A chapter holds tables of rows, and each row is true for a
+// range of events. Times are microseconds since the first event.
 //
 // The files in this directory only contain types, so no page includes them. test_page_types.py checks real output
 // against the types of everything that Swift sends.
@@ -17,8 +17,8 @@
  */
 
 /**
- * The position of a step in its recording, or -1 for none.
- * @typedef {number} StepNumber
+ * The position of an event in its recording, or -1 for none.
+ * @typedef {number} EventNumber
  */
 
 /**
@@ -31,8 +31,8 @@
  * @typedef {object} Contents
  * @property {string} title
  * @property {Flag} isQuiz Whether the user has to predict votes and commits before seeing them.
- * @property {number} chapterLength The maximum number of steps in a chapter.
- * @property {StepNumber} [firstDifference] The first step at which two recordings differ. Absent if there's only one.
+ * @property {number} chapterLength The maximum number of events in a chapter.
+ * @property {EventNumber} [firstDifference] The first event at which two recordings differ. Absent if there's only one.
  * @property {Recording[]} recordings One run, or two that are shown side by side.
  */
 
@@ -40,8 +40,8 @@
  * The summary of one run.
  * @typedef {object} Recording
  * @property {string} title
- * @property {number} stepCount The number of steps.
- * @property {number} end The time of the last step.
+ * @property {number} eventCount The number of events.
+ * @property {number} end The time of the last event.
  * @property {Flag} hasTimes Whether the trace has timestamps. If not, all times are logical.
  * @property {string[]} members The members' names.
  * @property {MemberIndex[]} inferredMembers The members whose state was inferred rather than recorded.
@@ -52,10 +52,10 @@
  */
 
 /**
- * The server's code behind a recording's steps.
+ * The server's code behind a recording's events.
  * @typedef {object} Code
  * @property {string} version A sentence that says which version the code is from.
- * @property {string} reasonForNone Why no step has code, or empty.
+ * @property {string} reasonForNone Why no event has code, or empty.
  * @property {CodeSite[]} sites
  * @property {{ name: string, path: string, declarationLine: number, lines: CodeLine[] }[]} functions
  */
@@ -88,7 +88,7 @@
  */
 
 /**
- * A chapter in its compact form, which ChapterFacts.js decodes.
+ * A chapter in its compact form, which ChapterRows.js decodes.
  * @typedef {object} EncodedChapter
  * @property {Record<string, EncodedTable>} tables
  * @property {string[]} texts Each distinct string, listed once.
@@ -104,75 +104,75 @@
 /**
  * The decoded tables of a replay that was made for the ring alone, as the live page usually requests.
  * @typedef {object} RingTables
- * @property {BriefStep[]} steps
- * @property {MessageFact[]} messages
- * @property {QuestionFact[]} questions
- * @property {RoleFact[]} roles
- * @property {MemberFact<{ kind: FaultKind }>[]} faults
- * @property {Fact<{ member: MemberIndex }>[]} unrecorded The members whose traces don't cover these steps.
- * @property {LogFact[]} logs
- * @property {EntryFact[]} entries
- * @property {MemberFact<{ first: number, last: number }>[]} conflicts Entries that differ from the leader's.
- * @property {TimerFact[]} timers
- * @property {MemberFact<{ candidate: MemberIndex }>[]} votes
- * @property {MemberFact<{ peer: MemberIndex }>[]} cutLinks
- * @property {MemberFact<{ milliseconds: number }>[]} delays Injected network delays.
- * @property {ProgressFact[]} progress
- * @property {HeadlineFact[]} headlines
- * @property {StoreFact[]} stores
- * @property {RevisionFact[]} revisions
- * @property {LeaseFact[]} leases
- * @property {WatcherFact[]} watchers
+ * @property {BriefEvent[]} events
+ * @property {MessageRow[]} messages
+ * @property {QuestionRow[]} questions
+ * @property {RoleRow[]} roles
+ * @property {MemberRow<{ kind: FaultKind }>[]} faults
+ * @property {Row<{ member: MemberIndex }>[]} unrecorded The members whose traces don't cover these events.
+ * @property {LogRow[]} logs
+ * @property {EntryRow[]} entries
+ * @property {MemberRow<{ first: number, last: number }>[]} conflicts Entries that differ from the leader's.
+ * @property {TimerRow[]} timers
+ * @property {MemberRow<{ candidate: MemberIndex }>[]} votes
+ * @property {MemberRow<{ peer: MemberIndex }>[]} cutLinks
+ * @property {MemberRow<{ milliseconds: number }>[]} delays Injected network delays.
+ * @property {ProgressRow[]} progress
+ * @property {HeadlineRow[]} headlines
+ * @property {StoreRow[]} stores
+ * @property {RevisionRow[]} revisions
+ * @property {LeaseRow[]} leases
+ * @property {WatcherRow[]} watchers
  */
 
 /**
  * The decoded tables of a full replay.
- * @typedef {Omit<RingTables, "steps"> & DetailTables} Tables
+ * @typedef {Omit<RingTables, "events"> & DetailTables} Tables
  */
 
-/** @typedef {{ steps: StepFact[], requests: RequestFact[], latencyPhases: LatencyFact[] }} DetailTables */
+/** @typedef {{ events: EventRow[], requests: RequestRow[], latencyPhases: LatencyRow[] }} DetailTables */
 
 /**
- * A row that holds from `startStep` up to, but not including, `endStep`.
+ * A row that holds from `startEvent` up to, but not including, `endEvent`.
  * @template Columns
- * @typedef {{ startStep: StepNumber, endStep: StepNumber } & Columns} Fact
+ * @typedef {{ startEvent: EventNumber, endEvent: EventNumber } & Columns} Row
  */
 
 /**
- * A fact about one member.
+ * A row about one member.
  * @template Columns
- * @typedef {Fact<{ member: MemberIndex } & Columns>} MemberFact
+ * @typedef {Row<{ member: MemberIndex } & Columns>} MemberRow
  */
 
 /**
- * A step without its details. `startStep` is its number.
- * @typedef {MemberFact<BriefStepColumns>} BriefStep
+ * An event without its details. `startEvent` is its number.
+ * @typedef {MemberRow<BriefEventColumns>} BriefEvent
  */
 
 /**
- * @typedef {object} BriefStepColumns
+ * @typedef {object} BriefEventColumns
  * @property {number} time
- * @property {string} event The name of its trace event.
+ * @property {string} kind The name of its trace event.
  * @property {string} site The name of the `CodeSite` that decided it, or empty.
- * @property {string} text The sentence that describes it. In `RingTables`, it's empty unless the step has a site.
+ * @property {string} text The sentence that describes it. In `RingTables`, it's empty unless the event has a site.
  * @property {Flag} isMajor Whether it's shown by default.
  */
 
-/** @typedef {BriefStep & StepDetails} StepFact */
+/** @typedef {BriefEvent & EventDetails} EventRow */
 
 /**
- * A step as the views use it. ChapterFacts.js adds its number.
- * @typedef {StepFact & { number: StepNumber }} Step
+ * An event as the views use it. ChapterRows.js adds its number.
+ * @typedef {EventRow & { number: EventNumber }} ReplayEvent
  */
 
 /**
- * @typedef {object} StepDetails
+ * @typedef {object} EventDetails
  * @property {number} epoch Identifies the trace record, together with `member` and `sequence`.
  * @property {number} sequence
  * @property {string} symbol What marks it in the sequence diagram and the caption.
  * @property {Flag} hasGenericSymbol Whether this kind of event has no symbol of its own, and just gets a dot.
  * @property {string} colorClass The CSS class for its color.
- * @property {StepNumber} cause
+ * @property {EventNumber} cause
  * @property {string} reasonPrefix The words that introduce `reason`.
  * @property {string} reason A description of the cause, or empty.
  * @property {Flag} isInferred Whether the cause was inferred from the order of events.
@@ -192,15 +192,15 @@
 
 /**
  * A Raft message that `member` sent.
- * @typedef {MemberFact<MessageColumns>} MessageFact
+ * @typedef {MemberRow<MessageColumns>} MessageRow
  */
 
 /**
  * @typedef {object} MessageColumns
  * @property {MemberIndex} receiver
- * @property {StepNumber} departureStep When it leaves the sender, which may first have to wait for an fsync.
+ * @property {EventNumber} departureEvent When it leaves the sender, which may first have to wait for an fsync.
  * @property {Flag} isSent Whether it ever leaves.
- * @property {StepNumber} arrivalStep
+ * @property {EventNumber} arrivalEvent
  * @property {"received" | "lost" | "neverSent" | "notRecorded"} delivery
  * @property {MessageKind} kind
  * @property {MessageType} type
@@ -221,7 +221,7 @@
  * @typedef {"leader" | "follower" | "candidate" | "pre-candidate" | "learner" | "paused" | "down" | "unknown"} Role
  */
 
-/** @typedef {MemberFact<RoleColumns>} RoleFact */
+/** @typedef {MemberRow<RoleColumns>} RoleRow */
 
 /**
  * @typedef {object} RoleColumns
@@ -234,7 +234,7 @@
 
 /**
  * The indexes of a member's Raft log. `commit`, `durable` and `applied` are -1 if unknown.
- * @typedef {MemberFact<LogColumns>} LogFact
+ * @typedef {MemberRow<LogColumns>} LogRow
  */
 
 /**
@@ -249,7 +249,7 @@
 
 /**
  * An entry in a member's Raft log.
- * @typedef {MemberFact<EntryColumns>} EntryFact
+ * @typedef {MemberRow<EntryColumns>} EntryRow
  */
 
 /**
@@ -265,27 +265,27 @@
 /**
  * An election timer, with its full length. The messages that would restart it are missing from the time `knownUntil`
  * on, which is -1 if none are.
- * @typedef {MemberFact<{ milliseconds: number, knownUntil: number }>} TimerFact
+ * @typedef {MemberRow<{ milliseconds: number, knownUntil: number }>} TimerRow
  */
 
 /**
  * What a leader knows about a follower's log.
- * @typedef {MemberFact<{ peer: MemberIndex, match: number, next: number }>} ProgressFact
+ * @typedef {MemberRow<{ peer: MemberIndex, match: number, next: number }>} ProgressRow
  */
 
 /**
- * The ring's caption for an important step.
- * @typedef {Fact<{ text: string, grantsVote: Flag }>} HeadlineFact
+ * The ring's caption for an important event.
+ * @typedef {Row<{ text: string, grantsVote: Flag }>} HeadlineRow
  */
 
 /**
  * A decision for the user to predict.
- * @typedef {Fact<{ text: string, isYes: Flag, explanation: string }>} QuestionFact
+ * @typedef {Row<{ text: string, isYes: Flag, explanation: string }>} QuestionRow
  */
 
 /**
  * A member's MVCC store.
- * @typedef {MemberFact<StoreColumns>} StoreFact
+ * @typedef {MemberRow<StoreColumns>} StoreRow
  */
 
 /**
@@ -299,7 +299,7 @@
 
 /**
  * One revision of a key.
- * @typedef {MemberFact<RevisionColumns>} RevisionFact
+ * @typedef {MemberRow<RevisionColumns>} RevisionRow
  */
 
 /**
@@ -314,10 +314,10 @@
 
 /**
  * A lease, with its TTL in seconds.
- * @typedef {MemberFact<{ lease: string, ttl: number }>} LeaseFact
+ * @typedef {MemberRow<{ lease: string, ttl: number }>} LeaseRow
  */
 
-/** @typedef {MemberFact<WatcherColumns>} WatcherFact */
+/** @typedef {MemberRow<WatcherColumns>} WatcherRow */
 
 /**
  * @typedef {object} WatcherColumns
@@ -330,7 +330,7 @@
 
 /**
  * A client request that `member` received.
- * @typedef {MemberFact<RequestColumns>} RequestFact
+ * @typedef {MemberRow<RequestColumns>} RequestRow
  */
 
 /**
@@ -338,15 +338,15 @@
  * @property {number} number The sequence number of its arrival in the member's trace.
  * @property {string} command
  * @property {string} key
- * @property {Flag} hasAllSteps Whether `steps` has its whole path, and not just the arrival and the reply.
- * @property {StepNumber[]} steps
- * @property {StepNumber} replyStep
+ * @property {Flag} hasAllEvents Whether `events` has all of them, and not just the arrival and the reply.
+ * @property {EventNumber[]} events
+ * @property {EventNumber} replyEvent
  * @property {string} latency Its formatted latency, or empty.
  */
 
 /**
- * One phase of the request that has the same `startStep`.
- * @typedef {Fact<{ name: string, nanoseconds: number, duration: string, colorClass: string }>} LatencyFact
+ * One phase of the request that has the same `startEvent`.
+ * @typedef {Row<{ name: string, nanoseconds: number, duration: string, colorClass: string }>} LatencyRow
  */
 
 export {};

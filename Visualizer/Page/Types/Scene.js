@@ -12,7 +12,7 @@
  * @property {Packet[]} packets
  * @property {Call[]} calls The client's recent requests, with their output so far.
  * @property {Link[]} cutLinks
- * @property {(Replay.ProgressFact & { leader: string, follower: string })[]} progress
+ * @property {(Replay.ProgressRow & { leader: string, follower: string })[]} progress
  * @property {SceneDisk} [disk] The open disk (DiskAnimation.js).
  * @property {ClusterHealth[]} [clusters] Present once there's an inventory (MachineAnimation.js).
  * @property {Store[]} [backups] The saved snapshots.
@@ -35,7 +35,7 @@
  * @property {number} term Set to -1 if unknown.
  * @property {SceneEntry[]} entries
  * @property {Sandbox.StoredWrite[]} keys The latest revision of each live key, sorted by key.
- * @property {Replay.RevisionFact[]} history
+ * @property {Replay.RevisionRow[]} history
  * @property {number | null} timer The fraction of its election timeout that remains.
  * @property {number | null} lease The time until the lease expires, if a leader has exactly one.
  * @property {boolean} isWriting Whether it's waiting for an fsync.
@@ -47,7 +47,7 @@
  * @property {Replay.FaultKind} [diskFault]
  * @property {number} [delay]
  * @property {boolean} [isUnrecorded]
- * @property {Replay.TimerFact & { pausedAt: number }} [countdown] What `timer` is computed from.
+ * @property {Replay.TimerRow & { pausedAt: number }} [countdown] What `timer` is computed from.
  * @property {number | null} [leaseEnd] What `lease` is computed from.
  * @property {string} [id]
  * @property {string} [clusterID]
@@ -75,7 +75,7 @@
  * @property {"dot" | "request" | "response" | "rejection" | "entry" | "call"} kind How it's drawn.
  * @property {string} label Its label, which is also how stories refer to it.
  * @property {string} title Its tooltip.
- * @property {Replay.MessageFact & { snapshotTerm?: number }} [message] Client packets omit this and all below.
+ * @property {Replay.MessageRow & { snapshotTerm?: number }} [message] Client packets omit this and all below.
  * @property {Replay.MessageType} [type]
  * @property {number} [term]
  * @property {boolean} [isLost]

@@ -266,7 +266,7 @@ struct DemoDiagramsTests {
         let hour: Int64 = 3_600_000_000_000
         let votes = { (records: [TraceRecord]) in
             let history = ScenarioCache.history(records)
-            return Set(history.tallies(in: history.elections.flatMap(\.stages)).flatMap(\.claims))
+            return Set(history.tallies(of: history.elections).flatMap(\.claims))
         }
         for (number, skews) in [[0, 0, 0], [0, hour, -2 * hour], [9 * hour, -hour, 1]].enumerated() {
             let stamped = records.enumerated().map { index, record in
@@ -281,8 +281,8 @@ struct DemoDiagramsTests {
             let history = ScenarioCache.history(stamped)
             var seen: Set<Int> = []
             for event in history.displayOrder().map(\.event) {
-                let lane = history.lanes[history.lane(of: event)].events
-                #expect(event == lane.lowerBound || seen.contains(event - 1))
+                let boot = history.boots[history.boot(of: event)].events
+                #expect(event == boot.lowerBound || seen.contains(event - 1))
                 if case .raftMessageReceived = history.record(at: event).event, let sending = history.partner(of: event)
                 {
                     #expect(seen.contains(sending))

@@ -204,7 +204,7 @@ struct EpisodeStepTests {
     @Test("a member is marked silent for not answering the new leader, but not for ignoring a pre-vote")
     func ignoredPreVote() throws {
         let impairments = { (commands: String) in
-            RunSummary(ScenarioCache.history(try ScenarioCache.commands(commands).unlabeled)).phases.map {
+            RunSummary(ScenarioCache.history(try ScenarioCache.commands(commands).unlabeled)).clusterStates.map {
                 $0.value.members.compactMapValues(\.impairment)
             }
         }

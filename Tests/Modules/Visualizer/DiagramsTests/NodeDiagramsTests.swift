@@ -119,7 +119,7 @@ struct NodeDiagramsTests {
             (SampleHistories.oneWrite(), Int64(1_473_000)), (SampleHistories.threeNodes(), 1_972_000),
         ] {
             let request = DiagramRequest(history)
-            let path = try #require(history.requests([.put]).last.flatMap(history.writePath))
+            let path = try #require(history.requests([.put]).last.flatMap(history.writeEvents))
             let start = try #require(history.time(of: path.received))
             let end = try #require(path.flushed)
             let latency = Int64(try #require(history.time(of: end)).monotonic) - Int64(start.monotonic)
@@ -141,7 +141,7 @@ struct NodeDiagramsTests {
     @Test("an entry that another leader overwrote is not shown as committed, applied or answered")
     func overwrittenEntryIsNotCommitted() throws {
         let history = try Kind.writeOverwritten.sample()
-        let path = try #require(history.requests([.put]).compactMap(history.writePath).last { $0.overwritten != nil })
+        let path = try #require(history.requests([.put]).compactMap(history.writeEvents).last { $0.overwritten != nil })
         #expect(path.overwritten != nil && path.overwritingTerm == 3 && path.index == 7 && path.term == 2)
         #expect(path.committed == nil && path.quorumReached == nil && path.applyIssued == nil && path.applied == nil)
         let dot = try Kind.writeOverwritten.draw().canvas.dot

@@ -43,12 +43,12 @@ extension [TraceRecord] {
         return try kind.draw(request, width: 400).text.plain
     }
 
-    fileprivate var phases: [Interval<Phase>] {
+    fileprivate var clusterStates: [Interval<ClusterState>] {
         let history = ScenarioCache.history(self)
-        return history.phases(until: history.span.upperBound)
+        return history.clusterStates(until: history.span.upperBound)
     }
 
-    fileprivate var outageSeconds: Double { Double(phases.outages.reduce(0) { $0 + $1.length }) / 1e9 }
+    fileprivate var outageSeconds: Double { Double(clusterStates.outages.reduce(0) { $0 + $1.length }) / 1e9 }
 }
 
 @Suite("Detecting faults from symptoms")
@@ -74,11 +74,13 @@ struct SymptomTests {
     func onlyFaultyMembersAreMarked(row: Int) throws {
         let fault = Self.faults[row]
         let records = try ScenarioCache.commands(fault.commands + "; tick 1", members: fault.size).unlabeled
-        let phases = records.blanking { $0.kind.name.description.hasPrefix("raft-message") }.phases
+        let clusterStates = records.blanking { $0.kind.name.description.hasPrefix("raft-message") }.clusterStates
         var marks: [MemberID: Impairment] = [:]
-        for phase in phases { marks.merge(phase.value.members.compactMapValues(\.impairment)) { $1 } }
+        for clusterState in clusterStates {
+            marks.merge(clusterState.value.members.compactMapValues(\.impairment)) { $1 }
+        }
         #expect(marks == fault.marks, "\(fault.commands)")
-        #expect(phases.outages.first { $0.length > 800_000_000 }?.value == fault.outage, "\(fault.commands)")
+        #expect(clusterStates.outages.first { $0.length > 800_000_000 }?.value == fault.outage, "\(fault.commands)")
     }
 
     @Test(
@@ -86,7 +88,7 @@ struct SymptomTests {
         arguments: [15, 40])
     func stillFrozen(ticks: Int) throws {
         let records = try ScenarioCache.commands("pause n2; pause n3; tick \(ticks)").unlabeled
-        let last = try #require(RunSummary(ScenarioCache.history(records, isComplete: false)).phases.last?.value)
+        let last = try #require(RunSummary(ScenarioCache.history(records, isComplete: false)).clusterStates.last?.value)
         #expect(last.isOutage && last.members[1]?.impairment == nil)
         #expect(last.members[2]?.presence == .silent && last.members[3]?.presence == .silent)
     }
@@ -96,7 +98,7 @@ struct SymptomTests {
         let records = try ScenarioCache.commands("crash n1; tick 25; restart n1; tick 3")
         let offset = records.withClocks(apart: seconds)
         #expect(abs(offset.outageSeconds - records.outageSeconds) < 0.02)
-        #expect(offset.phases.reduce(0) { $0 + $1.length } < 4_000_000_000)
+        #expect(offset.clusterStates.reduce(0) { $0 + $1.length } < 4_000_000_000)
     }
 
     @Test("a trace without symptom events reports the outage's length as a lower bound, and says why")
@@ -122,7 +124,7 @@ struct SymptomTests {
     @Test("a follower that reaches only the leader isn't in a minority")
     func linkToLeaderIsEnough() throws {
         let records = try ScenarioCache.commands("cut n2 -> n3; cut n2 -> n4; cut n2 -> n5; tick 1", members: 5)
-        #expect(records.phases.last?.value.isInMinority(2) == false)
+        #expect(records.clusterStates.last?.value.isInMinority(2) == false)
     }
 
     @Test("a member that missed no write has no catch-up episode, and a follower's crash isn't an election")

@@ -42,13 +42,14 @@ struct TimelineTests {
         // When each commit index was first reached on any member.
         let firstCommits = commits.filter { $0.key > .zero }.values.compactMap { $0[0].time?.wall }
 
-        // Compare the middle of each phase longer than 4 ms with the simulator's sample. Phases are in nanoseconds, and
-        // samples in milliseconds.
+        // Compare the middle of each state that lasts over 4 ms with the simulator's sample. Their times are in
+        // nanoseconds, and samples in milliseconds.
         var checked = 0
-        for phase in RunSummary(ScenarioCache.history(run.records)).phases where phase.length > 4_000_000 {
-            let now = Int((phase.start + phase.end) / 2_000_000)
+        for clusterState in RunSummary(ScenarioCache.history(run.records)).clusterStates
+        where clusterState.length > 4_000_000 {
+            let now = Int((clusterState.start + clusterState.end) / 2_000_000)
             for (member, real) in run.samples[now - 1] {
-                guard let state = phase.value.members[member], state.presence != .notStarted else { continue }
+                guard let state = clusterState.value.members[member], state.presence != .notStarted else { continue }
                 #expect(
                     state.isUp == real.isUp && (state.presence == .paused) == (real.isUp && real.isPaused),
                     "at \(now) ms")
@@ -59,7 +60,8 @@ struct TimelineTests {
             }
             // Acknowledgments that were already on their way can take 400 ms to arrive.
             #expect(
-                !phase.value.isOutage || !firstCommits.contains { phase.start + 450_000_000 < $0 && $0 < phase.end })
+                !clusterState.value.isOutage
+                    || !firstCommits.contains { clusterState.start + 450_000_000 < $0 && $0 < clusterState.end })
         }
         #expect(checked > 10)
         for records in [run.records, run.truncatedTraces(seed: UInt64(seed))] { try checkLayout(records) }
@@ -104,7 +106,7 @@ struct TimelineTests {
 
         // Drop n2's events from 1 s to 2.5 s, which include its disk's recovery.
         let kept = records.filter { $0.member != 2 || !(1_000_000_000...2_500_000_000).contains($0.time?.wall ?? 0) }
-        let lane = RunSummary(ScenarioCache.history(kept)).phases.joined { $0.members[2] }.suffix(3).map(\.value)
+        let lane = RunSummary(ScenarioCache.history(kept)).clusterStates.joined { $0.members[2] }.suffix(3).map(\.value)
         #expect(
             lane.map(\.presence) == [.running, .unknown, .running] && lane.map(\.disk) == [.slowDisk(5), nil, nil])
     }
@@ -113,14 +115,14 @@ struct TimelineTests {
     func lostEnd() throws {
         let kept = try ScenarioCache.commands("tick 60").filter { $0.member != 1 || $0.time?.wall ?? 0 < 1_000_000_000 }
         let history = ScenarioCache.history(kept, isComplete: false)
-        let last = try #require(RunSummary(history).phases.last?.value)
+        let last = try #require(RunSummary(history).clusterStates.last?.value)
         #expect(history.faults.isEmpty && last.members[1]?.presence == .unknown && !last.isOutage)
     }
 
     @Test("a member that is killed while it's paused is down")
     func killedWhilePaused() throws {
         let history = ScenarioCache.history(try ScenarioCache.commands("pause n2; tick 3; crash n2; tick 3"))
-        #expect(RunSummary(history).phases.last?.value.obstacle(of: 2) == .down)
+        #expect(RunSummary(history).clusterStates.last?.value.obstacle(of: 2) == .down)
     }
 
     @Test("a time range hides the events outside it, and invalid ranges are rejected")

@@ -1,18 +1,18 @@
-// DecodedAnimation.swift: decodes the sandbox's animation as the page does (ChapterFacts.js, ClusterAnimation.js).
+// DecodedAnimation.swift: decodes the sandbox's animation as the page does (ChapterRows.js, ClusterAnimation.js).
 
 import Foundation
 import Sandbox
 import Testing
 
 /// One row of an animation table, by column name. A missing number reads as -1.
-struct Fact {
+struct Row {
     var numbers: [String: Int] = [:]
     var texts: [String: String] = [:]
 
     subscript(column: String) -> Int { numbers[column] ?? -1 }
 }
 
-/// The prompt's output and the cluster's state at each step of a sandbox session.
+/// The prompt's output and the cluster's state at each event of a sandbox session.
 struct DecodedAnimation {
     /// What each line of the prompt has printed.
     let outputs: [String]
@@ -22,7 +22,7 @@ struct DecodedAnimation {
     let timelineTexts: [String]
     /// The members' names. The tables refer to members by their index here.
     private let names: [String]
-    private var tables: [String: [Fact]] = [:]
+    private var tables: [String: [Row]] = [:]
 
     /// Enters a line every `gap` milliseconds into a cluster that n1 has led for six seconds, then runs for `rest`
     /// more. Line 0 is the command that elects n1, so the output for `lines` starts at index 1.
@@ -56,85 +56,85 @@ struct DecodedAnimation {
         }
         let texts = try #require(replay[1]["texts"] as? [String])
         let encodedTables = try #require(replay[1]["tables"] as? [String: [String: Any]])
-        for name in ["steps", "roles", "cutLinks", "entries", "headlines"] {
+        for name in ["events", "roles", "cutLinks", "entries", "headlines"] {
             let columns = try #require(encodedTables[name]?["columns"] as? [String])
             let textColumns = try #require(encodedTables[name]?["textColumns"] as? [String])
             tables[name] = try #require(encodedTables[name]?["rows"] as? [[Any]]).map { row in
-                var fact = Fact()
+                var row = Row()
                 for case (let column, let number as Int) in zip(columns, row) {
-                    if textColumns.contains(column) { fact.texts[column] = texts[number] }
-                    fact.numbers[column] = number
+                    if textColumns.contains(column) { row.texts[column] = texts[number] }
+                    row.numbers[column] = number
                 }
-                return fact
+                return row
             }
         }
     }
 
-    private var steps: [Fact] { tables["steps", default: []] }
-    var lastStep: Int { steps.count - 1 }
+    private var events: [Row] { tables["events", default: []] }
+    var lastEvent: Int { events.count - 1 }
     var sentences: [String] { tables["headlines", default: []].compactMap { $0.texts["text"] } }
 
-    /// Returns the rows of a table that are in effect at `step`.
-    private func facts(_ table: String, at step: Int) -> [Fact] {
-        tables[table, default: []].filter { $0["startStep"] <= step && step < $0["endStep"] }
+    /// Returns the rows of a table that are in effect at `event`.
+    private func rows(_ table: String, at event: Int) -> [Row] {
+        tables[table, default: []].filter { $0["startEvent"] <= event && event < $0["endEvent"] }
     }
 
     /// The role of each member.
-    func roles(at step: Int) -> [String: String] {
-        Dictionary(uniqueKeysWithValues: facts("roles", at: step).map { (names[$0["member"]], $0.texts["role"] ?? "") })
+    func roles(at event: Int) -> [String: String] {
+        Dictionary(uniqueKeysWithValues: rows("roles", at: event).map { (names[$0["member"]], $0.texts["role"] ?? "") })
     }
 
-    func peers(cutFrom name: String, at step: Int) -> [String] {
-        facts("cutLinks", at: step).filter { names[$0["member"]] == name }.map { names[$0["peer"]] }.sorted()
+    func peers(cutFrom name: String, at event: Int) -> [String] {
+        rows("cutLinks", at: event).filter { names[$0["member"]] == name }.map { names[$0["peer"]] }.sorted()
     }
 
     /// The terms of the entries that are drawn with a crown, which marks the empty entry of a new leader.
     func crowns(of name: String) -> [Int] {
-        facts("entries", at: lastStep)
+        rows("entries", at: lastEvent)
             .filter { names[$0["member"]] == name && $0.texts["command"] == "empty" && $0["beginsTerm"] == 1 }
             .map { $0["term"] }
     }
 
     /// The sentences that the diagram contradicts at the beginning or at the end of the time for which they are shown.
     var contradictions: [String] {
-        let steps = steps
+        let events = events
         let headlines = tables["headlines", default: []]
         if headlines.isEmpty { return ["there are no sentences to check"] }
         return headlines.indices.flatMap { number -> [String] in
-            let step = headlines[number]["startStep"]
+            let event = headlines[number]["startEvent"]
             let words = headlines[number].texts["text"] ?? ""
-            let event = steps[step].texts["event"]
+            let kind = events[event].texts["kind"]
 
-            // Several steps can share a timestamp. Check the last step of the instant when the caption appears, and the
-            // last step before the next caption's instant.
+            // Several events can share a timestamp. Check the last event of the instant when the caption appears, and
+            // the last event before the next caption's instant.
             let nextCaptionTime =
-                number + 1 < headlines.count ? steps[headlines[number + 1]["startStep"]]["time"] : Int.max
-            let first = steps[step...].prefix { $0["time"] == steps[step]["time"] }.endIndex - 1
-            let last = steps[step...].prefix { $0["time"] < nextCaptionTime }.endIndex - 1
-            return [first, last].filter { !agrees(words, about: event, at: $0) }.map {
+                number + 1 < headlines.count ? events[headlines[number + 1]["startEvent"]]["time"] : Int.max
+            let first = events[event...].prefix { $0["time"] == events[event]["time"] }.endIndex - 1
+            let last = events[event...].prefix { $0["time"] < nextCaptionTime }.endIndex - 1
+            return [first, last].filter { !agrees(words, about: kind, at: $0) }.map {
                 "\(words), but \(roles(at: $0))"
             }
         }
     }
 
-    /// Whether a caption matches the roles and links at `step`. Captions have the form "MEMBERS VERB [from MEMBERS]".
-    private func agrees(_ sentence: String, about event: String?, at step: Int) -> Bool {
-        if sentence == "All links are restored" { return facts("cutLinks", at: step).isEmpty }
+    /// Whether a caption matches the roles and links at `event`. Captions have the form "MEMBERS VERB [from MEMBERS]".
+    private func agrees(_ sentence: String, about kind: String?, at event: Int) -> Bool {
+        if sentence == "All links are restored" { return rows("cutLinks", at: event).isEmpty }
         let words = sentence.split(separator: " ").map(String.init)
         let subjects = words.prefix { names.contains($0) }
         let objects = words.drop { $0 != "from" }.dropFirst()
         let verb = words.dropFirst(subjects.count).joined(separator: " ")
-        let role = roles(at: step)[words[0]]
-        if verb.hasPrefix("is no longer") { return Set(peers(cutFrom: words[0], at: step)).isDisjoint(with: objects) }
+        let role = roles(at: event)[words[0]]
+        if verb.hasPrefix("is no longer") { return Set(peers(cutFrom: words[0], at: event)).isDisjoint(with: objects) }
         if verb.contains("partitioned") {
-            return subjects.allSatisfy { peers(cutFrom: $0, at: step) == Array(objects) }
+            return subjects.allSatisfy { peers(cutFrom: $0, at: event) == Array(objects) }
         }
         let rolesByVerb = ["crashes": "down", "stops": "down", "is paused": "paused", "becomes leader": "leader"]
         if let expected = rolesByVerb.first(where: { verb.hasPrefix($0.key) }) { return role == expected.value }
 
         // Any other caption only implies that its member is running. If its event can change a role or a link, we must
         // recognize the verb, or rewording a caption would silently disable the checks above.
-        let canChangeState = [nil, "fault-injected", "member-stopped", "role-changed"].contains(event)
+        let canChangeState = [nil, "fault-injected", "member-stopped", "role-changed"].contains(kind)
         let otherVerbs = [
             "becomes candidate", "becomes pre-candidate", "becomes follower", "follows", "resumes", "gets a",
             "has a working disk", "is delayed", "no longer has", "has been waiting", "runs again",

@@ -145,7 +145,7 @@ struct SandboxTests {
     func unsafeMembershipChangesFail() throws {
         let unhealthy = try DecodedAnimation(["kill n2", "add"], rest: 11_000)
         #expect(unhealthy.outputs[2].hasSuffix("\nError: etcdserver: unhealthy cluster"))
-        #expect(unhealthy.roles(at: unhealthy.lastStep).count == 3)
+        #expect(unhealthy.roles(at: unhealthy.lastEvent).count == 3)
         let learner = try DecodedAnimation(["add", "add", "transfer n4"], gap: 600)
         #expect(learner.outputs[2].contains("too many learner members"))
         #expect(learner.outputs[3].contains("bad leader transferee"))
@@ -159,7 +159,7 @@ struct SandboxTests {
         #expect(animation.outputs[2] == "n1 has made n4 the leader.")
         #expect(animation.outputs[3].hasPrefix("n1 was removed"))
         #expect(
-            animation.roles(at: animation.lastStep) == [
+            animation.roles(at: animation.lastEvent) == [
                 "n1": "down", "n2": "follower", "n3": "follower", "n4": "leader",
             ])
 
@@ -177,7 +177,7 @@ struct SandboxTests {
         let animation = try DecodedAnimation(lines, gap: 3000, rest: 3000)
         #expect(animation.outputs[3] == "Error: context deadline exceeded")
         #expect(animation.outputs[6].hasSuffix("n4 has caught up and is now a voter."))
-        #expect(animation.roles(at: animation.lastStep).keys.sorted() == ["n1", "n2", "n3", "n4"])
+        #expect(animation.roles(at: animation.lastEvent).keys.sorted() == ["n1", "n2", "n3", "n4"])
     }
 
     @Test("the empty entry that replaces a concurrent membership change isn't drawn as a leader's first entry")
@@ -206,7 +206,7 @@ struct SandboxTests {
         let cut = try DecodedAnimation(["\(command) n3", "isolate n3"], rest: 0)
         #expect(cut.sentences.last == "n3 is partitioned from n1 n2")
         let healed = try DecodedAnimation(["isolate n3", "\(command) n3", "heal n1 n3"], gap: 100, rest: 0)
-        #expect(healed.peers(cutFrom: "n3", at: healed.lastStep) == ["n2"])
+        #expect(healed.peers(cutFrom: "n3", at: healed.lastEvent) == ["n2"])
     }
 
     @Test(
@@ -275,7 +275,7 @@ struct SandboxTests {
         #expect(animation.contradictions == [], "\(script)")
 
         // A crown marks a new leader's first entry, so a log has at most one per term.
-        for name in animation.roles(at: animation.lastStep).keys {
+        for name in animation.roles(at: animation.lastEvent).keys {
             #expect(Set(animation.crowns(of: name)).count == animation.crowns(of: name).count, "\(script)")
         }
     }

@@ -84,7 +84,7 @@ private func order(_ history: CausalHistory) -> [String] {
     func bootsAreOrdered() {
         let merged = history([record(1, 1, epoch: 2, tick), record(1, 1, tick), record(1, 2, tick), record(2, 1, tick)])
         #expect(order(merged) == ["1/1/1", "2/1/1", "1/1/2", "1/2/1"])
-        #expect(merged.lanes.map(\.epoch.rawValue) == [1, 2, 1])
+        #expect(merged.boots.map(\.epoch.rawValue) == [1, 2, 1])
     }
 
     @Test("a member whose trace ends early has crashed, unless it was silent for a similar time before")
@@ -219,8 +219,8 @@ private func order(_ history: CausalHistory) -> [String] {
             // The order must preserve each member's own sequence, and put every send before its receipt.
             var positions = [Int](repeating: 0, count: merged.count)
             for (position, event) in merged.order.enumerated() { positions[Int(event)] = position }
-            for lane in merged.lanes {
-                for event in lane.events.dropFirst() where positions[event] <= positions[event - 1] {
+            for boot in merged.boots {
+                for event in boot.events.dropFirst() where positions[event] <= positions[event - 1] {
                     Issue.record("program order is broken at \(event)")
                 }
             }

@@ -86,7 +86,7 @@ struct RunReaderTests {
         #expect(terms.count == 3 && terms.allSatisfy { $1 != nil && ($1 == terms[old]!) == ($0 == old) }, "\(terms)")
     }
 
-    @Test("an outline has the same phases, episodes and requests as the whole trace", .needsOptimizer)
+    @Test("an outline has the same states, episodes and requests as the whole trace", .needsOptimizer)
     func outlineMatchesFullTrace() throws {
         let (directory, fullHistory) = try Self.files()
         defer { try? FileManager.default.removeItem(atPath: directory) }
@@ -95,8 +95,8 @@ struct RunReaderTests {
         let outlineSummary = RunSummary(outline)
         let fullSummary = RunSummary(fullHistory)
         #expect(
-            outlineSummary.phases.map(\.value) == fullSummary.phases.map(\.value)
-                && outlineSummary.phases.map(\.end) == fullSummary.phases.map(\.end))
+            outlineSummary.clusterStates.map(\.value) == fullSummary.clusterStates.map(\.value)
+                && outlineSummary.clusterStates.map(\.end) == fullSummary.clusterStates.map(\.end))
         #expect(
             outlineSummary.episodes.map(\.start) == fullSummary.episodes.map(\.start) && fullSummary.episodes.count >= 4
         )
@@ -117,9 +117,9 @@ struct RunReaderTests {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let paths = try HistoryLoader.files(at: directory, on: FileSystem())
         let outline = try RunReader(paths, on: FileSystem(), budget: 0, hasBoundedOutlines: true).overview()
-        let outages = RunSummary(outline).phases.outages.map(\.length)
+        let outages = RunSummary(outline).clusterStates.outages.map(\.length)
         #expect(fullHistory.faults.isEmpty && outages.contains { $0 > 800_000_000 })
-        #expect(outages == RunSummary(fullHistory).phases.outages.map(\.length))
+        #expect(outages == RunSummary(fullHistory).clusterStates.outages.map(\.length))
     }
 
     @Test("following files as they grow gives the same outline, even if a read ends in the middle of a line")
@@ -140,7 +140,7 @@ struct RunReaderTests {
         #expect(try tailingReader.overview().sequences == expected.sequences)
     }
 
-    @Test("a bounded outline drops most of a write burst, but keeps the phases, episodes and final log indexes")
+    @Test("a bounded outline drops most of a write burst, but keeps the states, episodes and final log indexes")
     func boundedOutline() throws {
         let traced = TracedCluster(seed: 9)
         traced.cluster.crash(traced.elect())
@@ -154,7 +154,7 @@ struct RunReaderTests {
             hasBoundedOutlines: true)
         let outline = try reader.overview()
         #expect(outline.count < 1600)
-        #expect(RunSummary(outline).phases.map(\.value) == RunSummary(fullHistory).phases.map(\.value))
+        #expect(RunSummary(outline).clusterStates.map(\.value) == RunSummary(fullHistory).clusterStates.map(\.value))
         #expect(RunSummary(outline).episodes.map(\.start) == RunSummary(fullHistory).episodes.map(\.start))
 
         func logIndexes(_ history: CausalHistory) -> [MemberID: [LogIndex]] {
@@ -172,8 +172,8 @@ struct RunReaderTests {
         let files = try HistoryLoader.files(at: directory, on: FileSystem())
         let third = try #require(files.first { $0.contains("-000001-000003") })
         try FileSystem().remove(third.replacing("-000001-000003", with: name))
-        let phases = RunSummary(try reader(directory).overview()).phases
-        let unknown = phases.joined { $0.members.values.contains { $0.presence == .unknown } }
+        let clusterStates = RunSummary(try reader(directory).overview()).clusterStates
+        let unknown = clusterStates.joined { $0.members.values.contains { $0.presence == .unknown } }
         #expect(unknown.count(where: \.value) == 1 && unknown.last?.value == false)
     }
 }

@@ -18,7 +18,7 @@ struct StateTests {
         var loader = HistoryLoader()
         for record in traced.trace.records { loader.add(record) }
         let history = loader.finish()
-        var state = ClusterState()
+        var state = CutState()
         var receipts = 0
         for (position, next) in history.order.enumerated() {
             let event = Int(next)
@@ -34,8 +34,8 @@ struct StateTests {
             receipts += 1
             // Without the sender's events, the cut contains a receipt but not its sending.
             var broken = cut
-            let lane = history.lane(of: sending)
-            broken.ends[lane] = history.lanes[lane].events.lowerBound
+            let boot = history.boot(of: sending)
+            broken.ends[boot] = history.boots[boot].events.lowerBound
             #expect(!history.isConsistent(broken))
         }
         #expect(receipts > 20)
@@ -54,7 +54,7 @@ struct StateTests {
     @Test("the replayed state of each member is its real state, at any time")
     func replayedStateMatchesSimulator() {
         let traced = TracedCluster(seed: 2)
-        var state = ClusterState()
+        var state = CutState()
         var replayed = 0
         /// Advances the cluster, comparing the replayed state with the real one after every millisecond.
         func run(_ milliseconds: Int) {

@@ -48,9 +48,9 @@ struct Footnotes: Sendable {
                 }
             note("The trace of \(names[member]) ends early: \(reason).")
         }
-        for lane in history.lanes where lane.isInferred {
+        for boot in history.boots where boot.isInferred {
             let reason = history.isExcerpt ? "has no trace for this period" : history.missingTrace
-            note("\(names[lane.member]) \(reason). Its activity is inferred from the other members' messages.")
+            note("\(names[boot.member]) \(reason). Its activity is inferred from the other members' messages.")
         }
     }
 

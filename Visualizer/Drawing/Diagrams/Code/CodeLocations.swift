@@ -4,7 +4,7 @@
 // editing the code around them only takes a refresh. If a site's function is new, give it a block in ServerCode.md.
 //
 //     CodeSite --ServerCode.md--> ServerFunction --CodeTour--> text, image
-//                                        '-------CodeFacts.swift--> the page's code pane
+//                                        '-------CodeRows.swift--> the page's code pane
 //
 // READ NEXT  ServerFunction.swift
 

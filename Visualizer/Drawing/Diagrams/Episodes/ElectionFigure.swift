@@ -15,11 +15,11 @@ extension EpisodeFigure {
     /// Builds the election figure that the user asked for. Throws if their selection matches nothing.
     static func ofElection(_ request: DiagramRequest) throws(DiagramError) -> EpisodeFigure {
         let history = request.history
-        let formatter = ElectionFormatter(request, history.phases(until: history.span.upperBound))
+        let formatter = ElectionFormatter(request, history.clusterStates(until: history.span.upperBound))
         let episodes = history.elections
         if episodes.isEmpty {
             return EpisodeFigure(
-                StepList([], formatter.phases), formatter.captions,
+                StepList([], formatter.clusterStates), formatter.captions,
                 headline: "The traces show no election and no fault.")
         }
         guard let chosen = request.chosenElection(among: episodes) else {
@@ -27,7 +27,7 @@ extension EpisodeFigure {
                 "\(request.names.list(request.subjects)) won no election and had no fault in these traces")
         }
         guard request.level == .details else {
-            return EpisodeFigure(chosen, chosen.stepList(formatter.phases, formatter.changes), formatter)
+            return EpisodeFigure(chosen, chosen.stepList(formatter.clusterStates, formatter.changes), formatter)
         }
 
         let wantsOneEpisode = request.episode != nil || !request.subjects.isEmpty || request.isAtPrompt
@@ -50,8 +50,8 @@ extension EpisodeFigure {
         try excerpt.requireEntries(for: .election)
 
         // Merge the episodes' steps in time order and filter them. If too many are left, keep the latest.
-        let stepLists = episodes.map { $0.stepList(formatter.phases, formatter.changes) }
-        let allSteps = StepList(stepLists.flatMap(\.steps), formatter.phases).steps
+        let stepLists = episodes.map { $0.stepList(formatter.clusterStates, formatter.changes) }
+        let allSteps = StepList(stepLists.flatMap(\.steps), formatter.clusterStates).steps
         let selectedSteps = selectSteps(from: allSteps, excerpt)
         let shownSteps = Array(selectedSteps.suffix(excerpt.stepLimit))
         let shownEvents = Set(shownSteps.compactMap(\.event))
@@ -59,7 +59,8 @@ extension EpisodeFigure {
         guard !shownEpisodes.isEmpty else { throw DiagramError("no election step matches the filter") }
 
         let headlineIndex = indexOfHeadlineEpisode(in: shownEpisodes, showing: shownEvents, excerpt.filter)
-        var figure = EpisodeFigure(shownEpisodes[headlineIndex], StepList(shownSteps, stepLists[0].phases), formatter)
+        var figure = EpisodeFigure(
+            shownEpisodes[headlineIndex], StepList(shownSteps, stepLists[0].clusterStates), formatter)
         figure.members = figure.members.filter(excerpt.members.contains)
         if headlineIndex < shownEpisodes.count - 1 {
             figure.summary.append("The diagram continues with later episodes.")
@@ -69,8 +70,7 @@ extension EpisodeFigure {
         if episodes.count == 1, shownSteps.count == stepLists[0].steps.count { figure.stepList = stepLists[0] }
 
         // The notes list the votes that each candidate counted, and then what the diagram leaves out.
-        let shownStages = episodes.flatMap(\.stages).filter { $0.events.contains(where: shownEvents.contains) }
-        let tallies = excerpt.history.tallies(in: shownStages).filter(\.isComplete)
+        let tallies = excerpt.history.tallies(of: episodes, where: shownEvents.contains).filter(\.isComplete)
         figure.claims += tallies.flatMap(\.claims)
         figure.notes = formatter.notes(about: tallies)
         let omittedCount = selectedSteps.count - shownSteps.count
@@ -90,7 +90,7 @@ extension EpisodeFigure {
     ) -> Int {
         let latest = episodes.lastIndex { episode in
             if filter.terms != nil {
-                guard let election = episode.election, events.contains(election.events[0]) else { return false }
+                guard let victory = episode.victory, events.contains(victory) else { return false }
             }
             return !episode.isShutdown
         }

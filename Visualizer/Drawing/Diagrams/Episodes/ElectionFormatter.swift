@@ -20,17 +20,17 @@ struct ElectionFormatter {
 
     let captions: CaptionFormatter
     /// The whole run, divided into intervals in which no member's state changes.
-    let phases: [Interval<Phase>]
-    /// A step for every change from one phase to the next, oldest first.
+    let clusterStates: [Interval<ClusterState>]
+    /// A step for every change from one cluster state to the next, oldest first.
     let changes: [EpisodeStep]
 
     private var names: MemberNames { captions.names }
     private var history: CausalHistory { captions.history }
 
-    init(_ request: DiagramRequest, _ phases: [Interval<Phase>]) {
+    init(_ request: DiagramRequest, _ clusterStates: [Interval<ClusterState>]) {
         captions = CaptionFormatter(request)
-        changes = request.history.changeSteps(in: phases)
-        self.phases = phases
+        changes = request.history.changeSteps(in: clusterStates)
+        self.clusterStates = clusterStates
     }
 
     // MARK: The headline
@@ -39,11 +39,11 @@ struct ElectionFormatter {
     func headline(of episode: ElectionEpisode) -> String {
         let steps = episode.headlineSteps(changes)
         var sentences = steps.map { captions.caption(of: $0).sentence }
-        if let election = episode.election {
-            sentences.append(outcome(of: episode, wonAt: election.events[0], after: steps.last))
+        if let victory = episode.victory {
+            sentences.append(outcome(of: episode, wonAt: victory, after: steps.last))
 
             // "Elected 700 ms later" reads as the length of the outage. If quorum was lost well before that, say so.
-            if let cause = steps.last, let outage = episode.outages(in: phases).first,
+            if let cause = steps.last, let outage = episode.outages(in: clusterStates).first,
                 cause.moment - outage.start > Self.maxUnmentionedOutage, let sentence = outageSentence(for: episode)
             {
                 sentences.append(sentence)
@@ -56,8 +56,8 @@ struct ElectionFormatter {
 
     /// The timeline's caption. It has no summary to go with it, so it also says how long an outage lasted.
     func caption(of episode: ElectionEpisode) -> String {
-        let isOver = episode.outages(in: phases).last?.end != phases.last?.end
-        guard episode.election == nil, isOver, let outage = outageSentence(for: episode) else {
+        let isOver = episode.outages(in: clusterStates).last?.end != clusterStates.last?.end
+        guard episode.victory == nil, isOver, let outage = outageSentence(for: episode) else {
             return headline(of: episode)
         }
         return headline(of: episode) + " " + outage
@@ -88,13 +88,17 @@ struct ElectionFormatter {
     /// Says who, if anyone, leads after an episode in which the traces show nobody winning an election.
     private func outcomeWithoutWinner(of episode: ElectionEpisode, after cause: EpisodeStep?) -> String {
         // A leader that's frozen or cut off from the majority can't do its job, so it doesn't count.
-        let phase = episode.finalPhase(in: phases)
-        guard let leader = phase.leader, !phase.isInMinority(leader), phase.members[leader]?.isFrozen == false else {
+        let clusterState = episode.finalState(in: clusterStates)
+        guard let leader = clusterState.leader, !clusterState.isInMinority(leader),
+            clusterState.members[leader]?.isFrozen == false
+        else {
             if history.mayContinue { return "The loaded traces show no election." }
-            if let old = episode.oldLeader?.member, phase.members[old]?.presence == .removed, cause?.member != old {
+            if let old = episode.oldLeader?.member, clusterState.members[old]?.presence == .removed,
+                cause?.member != old
+            {
                 return "The leader \(names[old]) was removed later."
             }
-            return phase.newestLeader == nil ? "No leader was elected." : "No new leader has been elected yet."
+            return clusterState.newestLeader == nil ? "No leader was elected." : "No new leader has been elected yet."
         }
         guard leader == episode.oldLeader?.member else { return "\(names[leader]) ended up as leader." }
 
@@ -129,19 +133,19 @@ struct ElectionFormatter {
         if episode.failedTerms > 1 {
             sentences.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
         }
-        if episode.stages.contains(where: episode.isFailedTransfer) { sentences.append("A handover failed.") }
+        if episode.handovers.contains(where: \.hasFailed) { sentences.append("A handover failed.") }
         if let failedTerm = failedTermSentence(for: episode) { sentences.append(failedTerm) }
 
         // After an election, the step for the new leader's first commit shows more precisely when writes resumed.
-        if episode.election == nil, let outage = outageSentence(for: episode) { sentences.append(outage) }
+        if episode.victory == nil, let outage = outageSentence(for: episode) { sentences.append(outage) }
         return sentences
     }
 
     /// If an election succeeded after failing in its first term only, returns each candidate's votes in that term.
     /// Empty otherwise, or if the traces lack some of those votes.
     private func talliesOfFailedTerm(in episode: ElectionEpisode) -> [VoteTally] {
-        guard episode.failedTerms == 1, episode.election != nil else { return [] }
-        let tallies = history.tallies(in: episode.stages)
+        guard episode.failedTerms == 1, episode.victory != nil else { return [] }
+        let tallies = history.tallies(of: [episode])
         let firstTermTallies = tallies.filter { $0.term == tallies[0].term }
         let allLost = firstTermTallies.allSatisfy { $0.isComplete && $0.isWon == false }
         return allLost ? firstTermTallies : []
@@ -156,9 +160,9 @@ struct ElectionFormatter {
 
     /// Says how long writes were unavailable. Nil if they weren't.
     private func outageSentence(for episode: ElectionEpisode) -> String? {
-        let outages = episode.outages(in: phases)
+        let outages = episode.outages(in: clusterStates)
         guard let lastOutage = outages.last, history.hasTimes else { return nil }
-        if lastOutage.end == phases.last?.end { return "Writes are unavailable when the traces end." }
+        if lastOutage.end == clusterStates.last?.end { return "Writes are unavailable when the traces end." }
 
         // If a member recorded no trace, or one without symptoms, we may have missed part of the outage.
         let hasFullEvidence =

@@ -121,7 +121,7 @@ struct EpisodeFigure {
         var silentMembers: Set<MemberID> = []
         for message in stepList.steps.flatMap({ $0.incoming + $0.outgoing }) where message.received != nil {
             let content = message.content
-            let states = stepList.phases.phase(at: message.sent.moment).members
+            let states = stepList.clusterStates.clusterState(at: message.sent.moment).members
             if content.isReply, states[content.from]?.isLearner == true { learners.insert(content.from) }
             silentMembers.formUnion([content.from, content.to].filter { states[$0]?.impairment == .silent })
         }
@@ -149,9 +149,9 @@ struct EpisodeFigure {
     /// Reorders members so that those on the same side of a network partition are neighbors. The partition can then be
     /// drawn as a line between two lanes.
     func groupedBySide(_ order: [MemberID]) -> [MemberID] {
-        let initialPhase = stepList.phases.phase(at: stepList.initialMoment)
-        let laterPhases = stepList.steps.compactMap { $0.change?.after.value }
-        let partitions = ([initialPhase] + laterPhases).compactMap { $0.sides(among: order) }.filter { $0.count > 1 }
+        let initialState = stepList.clusterStates.clusterState(at: stepList.initialMoment)
+        let laterStates = stepList.steps.compactMap { $0.change?.after.value }
+        let partitions = ([initialState] + laterStates).compactMap { $0.sides(among: order) }.filter { $0.count > 1 }
 
         // An episode can have several partitions. We sort by the side in the first one, and later ones break ties.
         func sideIndexes(of member: MemberID) -> [Int] {
@@ -161,7 +161,7 @@ struct EpisodeFigure {
     }
 }
 
-extension Phase {
+extension ClusterState {
     /// Returns the positions in `order` after which to draw a partition line: every member up to that position is cut
     /// off from every member after it.
     func partitionBoundaries(in order: [MemberID]) -> [Int] {

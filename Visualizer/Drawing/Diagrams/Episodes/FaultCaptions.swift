@@ -1,8 +1,8 @@
 // FaultCaptions.swift: the sentences that describe faults, recoveries and role changes.
 //
-// A run is divided into phases, during which no member's state changes. A `PhaseChange` is what happened between two of
-// them: a crash, a partition, a recovery, a new leader. An `Obstacle` is a lasting condition that keeps a member from
-// receiving or storing log entries. This file describes both, for step captions (Captions.swift) and headlines.
+// A run is a sequence of cluster states. A `StateChange` is what happened between two of them: a crash, a partition, a
+// recovery, a new leader. An `Obstacle` is a lasting condition that keeps a member from receiving or storing log
+// entries. This file describes both, for step captions (Captions.swift) and headlines.
 //
 // Some faults are injected on purpose, so we know exactly what they were. Others are only inferred from their symptoms,
 // and their sentences stick to what was observed. "Stalled" doesn't say whether a signal, a hypervisor or swapping
@@ -15,7 +15,7 @@ import TraceModel
 
 extension CaptionFormatter {
     /// Says what changed, as in "The leader n1 crashed."
-    func sentence(about change: PhaseChange) -> String {
+    func sentence(about change: StateChange) -> String {
         let name = names[change.member]
         let subject = change.affectsLeader ? "The leader \(name)" : name
         return switch change.kind {
@@ -61,7 +61,7 @@ extension CaptionFormatter {
     }
 
     /// The label to draw in the figure. It's empty for most changes, since the lane already shows the new state.
-    func shortLabel(of change: PhaseChange) -> String {
+    func shortLabel(of change: StateChange) -> String {
         switch change.kind {
         case .steppedDown: "steps down"
         case .restarted: "restarts"
@@ -74,7 +74,7 @@ extension CaptionFormatter {
     }
 
     /// A clarification to follow the sentence. Empty if it needs none.
-    func explanation(about change: PhaseChange) -> String {
+    func explanation(about change: StateChange) -> String {
         switch change.kind {
         case .impaired(.stalled), .paused: "Its process was frozen, but had not crashed."
         default: ""
@@ -82,7 +82,7 @@ extension CaptionFormatter {
     }
 
     /// Describes a member that its peers stopped hearing from. If it kept running, the sentence names those peers.
-    private func sentence(aboutSilenceOf subject: String, _ change: PhaseChange) -> String {
+    private func sentence(aboutSilenceOf subject: String, _ change: StateChange) -> String {
         let peers = history.peersOutOfContact(with: change.member, since: change.moment)
         let isRunning = change.after.value.members[change.member]?.presence == .running
         guard !peers.isEmpty, isRunning else { return "\(subject) went silent." }
@@ -93,10 +93,10 @@ extension CaptionFormatter {
     }
 
     /// Describes newly cut network links, as a partition if they amount to one.
-    private func sentence(aboutCutting links: [MemberLink], _ change: PhaseChange) -> String {
-        let phase = change.after.value
+    private func sentence(aboutCutting links: [MemberLink], _ change: StateChange) -> String {
+        let clusterState = change.after.value
         func nameWithRole(_ member: MemberID) -> String {
-            member == phase.newestLeader ? "\(names[member]) (the leader)" : names[member]
+            member == clusterState.newestLeader ? "\(names[member]) (the leader)" : names[member]
         }
 
         // If only one member reported the cut, all we know is that its own messages were dropped.
@@ -106,7 +106,7 @@ extension CaptionFormatter {
         }
 
         // It's only a partition if the members fall into separate groups. We name the smallest group first.
-        guard var sides = phase.sides(among: names.members), sides.count > 1 else {
+        guard var sides = clusterState.sides(among: names.members), sides.count > 1 else {
             return "The network lost the \(names.list(links))."
         }
         sides.sort { $0.count < $1.count }

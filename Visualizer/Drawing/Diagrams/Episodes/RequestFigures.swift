@@ -30,10 +30,10 @@ extension EpisodeFigure {
         // We may have the event in which a member received the request, the prompt's record of a request, or both.
         let (arrival, promptRequest) = request.chosenRequest(kind)
         var figure: EpisodeFigure
-        if kind == .write, let path = arrival.flatMap(history.writePath) {
-            figure = EpisodeFigure(WriteEpisode(path, in: history), formatter)
-        } else if let path = arrival.flatMap(history.readPath) {
-            figure = EpisodeFigure(ReadEpisode(path, in: history), formatter)
+        if kind == .write, let events = arrival.flatMap(history.writeEvents) {
+            figure = EpisodeFigure(WriteEpisode(events, in: history), formatter)
+        } else if let events = arrival.flatMap(history.readEvents) {
+            figure = EpisodeFigure(ReadEpisode(events, in: history), formatter)
         } else if let promptRequest {
             return EpisodeFigure(unrecorded: promptRequest, formatter)
         } else if history.requests(kind == .read ? ReadEpisode.methods : WriteEpisode.methods).isEmpty {
@@ -62,7 +62,7 @@ extension EpisodeFigure {
         // Explain why it may not have arrived. The prompt records the messages of its own errors but not etcdctl's, so
         // a failure with a message came from the prompt itself.
         let target = stepList.steps[0].member
-        if let obstacle = stepList.phases.phase(at: stepList.origin).obstacle(of: target) {
+        if let obstacle = stepList.clusterStates.clusterState(at: stepList.origin).obstacle(of: target) {
             summary = [
                 "The client tried only \(formatter.names[target]).", formatter.sentence(about: obstacle, of: target),
             ]
@@ -102,7 +102,7 @@ extension EpisodeFigure {
         }
 
         // A stalled process records nothing, so the request may have sat in its socket for longer than any wait we saw.
-        if let stallNanoseconds = request.stallBeforeArrival(in: steps.phases) {
+        if let stallNanoseconds = request.stallBeforeArrival(in: steps.clusterStates) {
             let duration = CaptionFormatter.duration(stallNanoseconds)
             summary.append(
                 "\(name) was stalled for about \(duration) just before it noticed the request, "
@@ -133,7 +133,7 @@ extension EpisodeFigure {
             summary.append(explanation)
         }
 
-        if let decision = write.decision { describe(decision, of: write.path.request, reply: write.client.reply) }
+        if let decision = write.decision { describe(decision, of: write.events.request, reply: write.client.reply) }
         if formatter.level == .details { addDetails(of: write) }
     }
 
@@ -158,7 +158,7 @@ extension EpisodeFigure {
     private func effect(of write: WriteEpisode) -> String {
         if write.client.reply == .success { return write.isLost ? " Another entry replaced it anyway." : "" }
         return switch write.effect {
-        case .applied where write.changes.isEmpty && [.txn, .deleteRange].contains(write.path.request.method):
+        case .applied where write.changes.isEmpty && [.txn, .deleteRange].contains(write.events.request.method):
             " It was applied, with no key change on record."
         case .applied: write.client.isReplyUnknown ? " It took effect." : " It took effect anyway."
         case .discarded: write.truncation == nil ? " It will never take effect." : " It was discarded."
@@ -172,18 +172,18 @@ extension EpisodeFigure {
     private func missingMajority(of write: WriteEpisode) -> String? {
         // This only needs explaining if the client got no OK, or if it took a later leader to commit the write.
         let needsExplaining = write.client.reply != .success || write.lateCommit != nil
-        guard needsExplaining, !write.isCommitted, write.leaderPath.index != .zero else { return nil }
+        guard needsExplaining, !write.isCommitted, write.leaderEvents.index != .zero else { return nil }
 
         // A leader that was replaced while it was frozen steps down as soon as it runs again. Counting the copies that
         // it collected in that instant would suggest that the client had been waiting for disks.
         let leader = formatter.names[write.members.leader]
-        if let successor = write.successorOfFrozenLeader(in: stepList.phases) {
+        if let successor = write.successorOfFrozenLeader(in: stepList.clusterStates) {
             return "By the time \(leader) ran again and added it to its log, "
                 + "\(formatter.names[successor]) had been elected."
         }
 
         guard write.knowsAllHolders else { return nil }
-        let opening = "As leader of term \(write.leaderPath.term), \(leader)"
+        let opening = "As leader of term \(write.leaderEvents.term), \(leader)"
         let majority = write.members.majority
         if write.holders.isEmpty {
             return "\(opening) needed a copy on \(Typography.pluralized(majority, "disk")), and heard of none."
@@ -210,14 +210,14 @@ extension EpisodeFigure {
             guard write.isCommitted, formatter.level == .lecture, formatter.violationWarning == nil else { return nil }
             return "A write is acknowledged once a majority has it on disk and it has been applied."
         }
-        if write.leaderPath.index == .zero, write.effect != .applied { return "The traces show no log entry for it." }
+        if write.leaderEvents.index == .zero, write.effect != .applied { return "The traces show no log entry for it." }
         return write.client.isReplyUnknown
             ? nil : "A client that gets no OK can't know whether its write will take effect."
     }
 
     /// Adds the latency breakdown, the background write to the database file, and a note listing the changed keys.
     private mutating func addDetails(of write: WriteEpisode) {
-        waterfall = Waterfall(write.path, in: formatter.history, formatter.names)
+        waterfall = Waterfall(write.events, in: formatter.history, formatter.names)
         if let step = write.databaseStep, stepList.steps.allSatisfy({ $0.instant < step.instant }) {
             stepList.steps.append(step)
         }
@@ -229,22 +229,22 @@ extension EpisodeFigure {
             return "\(written.main).\(written.sub) \(RequestFormatter.key(written.key)) (\(kind))"
         }
         if changes.count > records.count { records.append("\(changes.count - records.count) more") }
-        let watchers = Typography.pluralized(write.path.watchNotifications.count, "watcher")
+        let watchers = Typography.pluralized(write.events.watchNotifications.count, "watcher")
         notes.append("The store added \(records.asEnglishList) in memory, and notified \(watchers).")
     }
 
     // MARK: Reads
 
     private init(_ read: ReadEpisode, _ formatter: CaptionFormatter) {
-        let command = formatter.command(read.path.request, arrival: read.client.arrival)
+        let command = formatter.command(read.events.request, arrival: read.client.arrival)
         self.init(read.stepList, read.client, read.members, Client(command: command, result: "result"), formatter)
         claims = read.claims
-        if formatter.level == .details { waterfall = Waterfall(read.path, in: formatter.history) }
+        if formatter.level == .details { waterfall = Waterfall(read.events, in: formatter.history) }
         if let attempt = read.earlierAttempt { describeRetry(of: attempt, isSameClient: read.isFromPrompt) }
 
         if read.client.reply == .success {
             if let range = read.range { describeResult(range, of: read, command: "`\(command)`") }
-            if let decision = read.decision { describe(decision, of: read.path.request, reply: read.client.reply) }
+            if let decision = read.decision { describe(decision, of: read.events.request, reply: read.client.reply) }
             if formatter.violationWarning == nil { summary += freshness(of: read) }
         } else if !read.client.isReplyUnknown, endedWithoutReadIndex(read) {
             let name = formatter.names[read.members.contacted]
@@ -265,8 +265,8 @@ extension EpisodeFigure {
 
     /// Whether the read was still waiting to learn the leader's commit index (the read index) when its steps ended.
     private func endedWithoutReadIndex(_ read: ReadEpisode) -> Bool {
-        guard read.path.queued != nil else { return false }
-        guard let indexEvent = read.path.indexKnown else { return true }
+        guard read.events.queued != nil else { return false }
+        guard let indexEvent = read.events.indexKnown else { return true }
         return !stepList.steps.contains { $0.event == indexEvent }
     }
 
@@ -277,7 +277,7 @@ extension EpisodeFigure {
         if range.found == 0, range.returned == 0 {
             let isSingleKey = range.rangeEnd.isEmpty
             let key = isSingleKey ? "`\(RequestFormatter.key(range.key, limit: Self.headlineKeyLimit))`" : "such a key"
-            let readsLatestRevision = read.path.request.revision == .zero
+            let readsLatestRevision = read.events.request.revision == .zero
             headline = "\(command) found\(latency) that \(key) \(readsLatestRevision ? "does" : "did") not exist."
             client?.result = "not found"
         } else if range.returned == 0 {
@@ -299,7 +299,7 @@ extension EpisodeFigure {
     /// acknowledged before it began. A serializable one is served from the member's own data, which may lag behind.
     private func freshness(of read: ReadEpisode) -> [String] {
         let name = formatter.names[read.members.contacted]
-        let request = read.path.request
+        let request = read.events.request
         if let written = read.contradictedWrite {
             return ["That isn't what revision \(written.main) wrote, so \(name)'s data is probably corrupt."]
         }
@@ -352,7 +352,7 @@ extension ClientReply {
 extension CaptionFormatter {
     /// Returns " in 2 ms", or " after 2 ms" for an error. Empty if we don't know how long the client waited.
     fileprivate func latencyPhrase(of request: ClientRequest, _ steps: StepList) -> String {
-        if request.stallBeforeArrival(in: steps.phases) != nil { return "" }
+        if request.stallBeforeArrival(in: steps.clusterStates) != nil { return "" }
         switch request.end.kind {
         case .noReply, .unknownReply: return ""
         default: break

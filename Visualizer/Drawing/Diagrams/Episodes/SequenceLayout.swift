@@ -9,8 +9,8 @@
 //        2 ms        │         committed          │          the step's time and tile
 //
 // A member's role and faults appear as a tile when they change, and otherwise as the style of its lane. We look them up
-// by time in the run's phases (the intervals in which no member's state changes) instead of deriving them from the
-// steps. So even if a crash was omitted for lack of space, an extra row shows the member down before the next step.
+// by time in the run's cluster states instead of deriving them from the steps. So even if a crash was omitted for lack
+// of space, an extra row shows the member down before the next step.
 //
 // The result is a `StepDiagram`, which can be rendered as text, as a slide or as Mermaid source.
 //
@@ -177,7 +177,7 @@ struct SequenceLayout {
             guard let column = column(of: member), let previous = shownStates[member] else { continue }
             guard previous.moment <= moment else { continue }
 
-            // A simulated member can crash and restart in the same instant, so that no phase shows it as down.
+            // A simulated member can crash and restart in the same instant, so that no cluster state shows it as down.
             var state = stateToShow(for: member, at: moment)
             if step?.change?.kind == .crashed { state = ShownState(tile: .fault("down"), moment: moment) }
 
@@ -189,17 +189,17 @@ struct SequenceLayout {
 
     /// Chooses the tile for a member's role or fault at a given time.
     private func stateToShow(for member: MemberID, at moment: Int64) -> ShownState {
-        let phase = stepList.phases.phase(at: moment)
-        let role = phase.members[member].role
+        let clusterState = stepList.clusterStates.clusterState(at: moment)
+        let role = clusterState.members[member].role
 
         // A member that has no bar in the timeline, or that we know nothing about, is grayed out.
-        guard let state = phase.members[member], state.bar != nil, state.presence != .unknown else {
+        guard let state = clusterState.members[member], state.bar != nil, state.presence != .unknown else {
             return ShownState(tile: .muted(role), moment: moment)
         }
         guard state.isUp, !state.isFrozen else { return ShownState(tile: .fault(role), moment: moment) }
 
         // A leader shows any fault below its role. For the others, the fault replaces the role.
-        let fault = formatter.names.fault(of: member, in: phase)
+        let fault = formatter.names.fault(of: member, in: clusterState)
         if state.leads {
             let detail = fault ?? "term \(state.term)"
             return ShownState(tile: .filled("\(role)\n\(detail)", state.term), moment: moment)
@@ -230,10 +230,10 @@ struct SequenceLayout {
 
         // A recovery's tile, such as "rejoins", goes to each affected member that's healthy now. One that has another
         // fault keeps showing that instead, and one that still considers itself the leader also shows its role.
-        let phase = change.after.value
-        for member in members where formatter.names.fault(of: member, in: phase) == nil {
+        let clusterState = change.after.value
+        for member in members where formatter.names.fault(of: member, in: clusterState) == nil {
             guard let column = column(of: member), tiles[column] != nil else { continue }
-            guard let state = phase.members[member], state.isUp, !state.isFrozen else { continue }
+            guard let state = clusterState.members[member], state.isUp, !state.isFrozen else { continue }
             tiles[column] = state.leads ? .filled("LEADER\n\(stepTile.text)", state.term) : stepTile
         }
         return tiles
@@ -262,13 +262,13 @@ struct SequenceLayout {
     /// Returns the row with the partition lines and lane styles that apply at this point in the diagram.
     private func styled(_ row: Row) -> Row {
         var row = row
-        let boundaries = stepList.phases.phase(at: networkMoment).partitionBoundaries(in: members)
+        let boundaries = stepList.clusterStates.clusterState(at: networkMoment).partitionBoundaries(in: members)
         row.partitionBoundaries = boundaries.map { $0 + firstMemberColumn }
         removeDuplicateLostArrows(from: &row)
 
         for (member, shownState) in shownStates {
-            let phase = stepList.phases.phase(at: shownState.moment)
-            guard let column = column(of: member), let state = phase.members[member] else { continue }
+            let clusterState = stepList.clusterStates.clusterState(at: shownState.moment)
+            guard let column = column(of: member), let state = clusterState.members[member] else { continue }
             if state.isFrozenOrGone {
                 row.lanes[column] = .inactive
             } else if state.leads {
@@ -377,6 +377,6 @@ extension MemberState {
 }
 
 extension MemberState? {
-    /// Like `roleOrCondition`, but also covers a member that a phase has no state for.
+    /// Like `roleOrCondition`, but also covers a member that's missing from the cluster state.
     var role: String { self?.roleOrCondition ?? "not a member" }
 }

@@ -118,8 +118,8 @@ package struct EventList {
             }
 
             // Track roles even outside the selected range, so that the lanes are right on the first line. Messages and
-            // bookkeeping events have no milestone, and leave the lane as it is.
-            if annotated.milestone != nil {
+            // bookkeeping events have no meaning, and leave the lane as it is.
+            if annotated.meaning != nil {
                 laneStyles[lane] = Self.roleStyle(of: member, at: cursor)?.drawn(isInferred: history.isInferred(member))
             }
             if isInRange { add(annotated, at: cursor, in: lane) }

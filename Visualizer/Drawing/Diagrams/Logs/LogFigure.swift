@@ -22,7 +22,7 @@ struct LogFigure {
 
     let formatter: CaptionFormatter
     let logs: LogHistory
-    let phases: [Interval<Phase>]
+    let clusterStates: [Interval<ClusterState>]
     var headline = ""
     var summary: [String] = []
     /// The log index in each column. Nil is a gap, which stands for a range of skipped indexes.
@@ -38,12 +38,12 @@ struct LogFigure {
     var hints: [String] = []
     var history: CausalHistory { formatter.history }
 
-    init(_ request: DiagramRequest, _ phases: [Interval<Phase>]) {
+    init(_ request: DiagramRequest, _ clusterStates: [Interval<ClusterState>]) {
         formatter = CaptionFormatter(request)
         logs = LogHistory(request.history)
-        stepList = StepList([], phases)
+        stepList = StepList([], clusterStates)
         codeFinder = request.codeFinder
-        self.phases = phases
+        self.clusterStates = clusterStates
     }
 
     /// Makes a column for each of the ascending `indexes`, with a gap wherever indexes from 1 to `last` are skipped.
@@ -71,19 +71,20 @@ struct LogFigure {
 
         let commitLabel = history.isInferred(log.member) ? "commit ≥ \(log.commit)" : "commit \(log.commit)"
         return Row(
-            members: [log.member], role: roleLabel(of: log, in: phases.phase(at: moment), leader: leader), cells: cells,
+            members: [log.member], role: roleLabel(of: log, in: clusterStates.clusterState(at: moment), leader: leader),
+            cells: cells,
             commitLabel: commitLabel, commitColumn: LogTable.commitColumn(for: log.commit, among: columns))
     }
 
-    private func roleLabel(of log: Replica, in phase: Phase, leader: Replica) -> String {
-        let state = phase.members[log.member]
+    private func roleLabel(of log: Replica, in clusterState: ClusterState, leader: Replica) -> String {
+        let state = clusterState.members[log.member]
         if let state, state.isFrozenOrGone { return state.roleOrCondition }
         if log.role == .leader, log.activity != .down { return log.term < leader.term ? "old leader" : "leader" }
         if state?.isLearner == true { return "learner" }
 
         // A follower is labeled with its fault, unless that would be a list of lost links, which is too long to fit.
-        guard phase.isInMinority(log.member) || phase.lostLinks(of: log.member).isEmpty else { return "" }
-        return formatter.names.fault(of: log.member, in: phase) ?? ""
+        guard clusterState.isInMinority(log.member) || clusterState.lostLinks(of: log.member).isEmpty else { return "" }
+        return formatter.names.fault(of: log.member, in: clusterState) ?? ""
     }
 
     private func cell(at index: LogIndex, in log: Replica, comparedWith leader: Replica) -> Cell {

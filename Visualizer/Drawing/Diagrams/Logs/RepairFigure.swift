@@ -30,7 +30,7 @@ extension LogFigure {
     /// Builds the replication figure that the user asked for. Throws if there's no log to show.
     static func ofReplication(_ request: DiagramRequest) throws(DiagramError) -> LogFigure {
         let run = RunSummary(request.history)
-        var figure = LogFigure(request, run.phases)
+        var figure = LogFigure(request, run.clusterStates)
         let chosenMembers = request.episode?.members ?? request.subjects
         if let repair = request.chosenRepair(in: run, figure.logs) {
             figure.showRepair(repair)
@@ -202,38 +202,40 @@ extension LogFigure {
 
     /// Says which leader created the conflicting entries and why it couldn't commit them. Empty if none is known.
     private func conflictExplanation(for repair: RepairEpisode) -> [String] {
-        guard let (oldLeader, term, phase) = repair.originOfConflict else { return [] }
+        guard let (oldLeader, term, clusterState) = repair.originOfConflict else { return [] }
         let first = repair.firstMismatch
         let last = repair.log.last
         let createdSeveral = first < last && repair.log.term(at: last) == term
         let entries = createdSeveral ? "entries \(first) to \(last)" : "entry \(first)"
 
         var sentences = ["\(formatter.names[oldLeader]) added \(entries) as leader of term \(term)."]
-        if let phase { sentences += commitObstacles(of: oldLeader, term: term, in: phase, repair) }
+        if let clusterState { sentences += commitObstacles(of: oldLeader, term: term, in: clusterState, repair) }
         if repair.hasBegun {
             sentences.append("Entries that conflict were never committed, so no client got an OK for them.")
         }
         return sentences
     }
 
-    /// Says what kept an old leader from committing the entries it created in `phase`, unless the headline already
-    /// does.
-    private func commitObstacles(of oldLeader: MemberID, term: Term, in phase: Phase, _ repair: RepairEpisode)
+    /// Says what kept an old leader from committing the entries it created in `clusterState`, unless the headline
+    /// already does.
+    private func commitObstacles(
+        of oldLeader: MemberID, term: Term, in clusterState: ClusterState, _ repair: RepairEpisode
+    )
         -> [String]
     {
-        if phase.members.values.contains(where: { $0.term > term }) {
+        if clusterState.members.values.contains(where: { $0.term > term }) {
             return ["It didn't know that a later term had begun."]
         }
 
         // A fault at the old leader is explanation enough. Otherwise we look for faults among the voters.
         var sentences: [String] = []
-        if let obstacle = phase.obstacle(of: oldLeader) {
+        if let obstacle = clusterState.obstacle(of: oldLeader) {
             let isInHeadline = oldLeader == repair.log.member && obstacle == repair.obstacle
             if !isInHeadline { sentences.append(formatter.sentence(about: obstacle, of: oldLeader)) }
         } else {
             let voters = history.voters(of: repair.leader)
             for member in formatter.names.members where voters.contains(member) {
-                guard let obstacle = phase.obstacle(of: member) else { continue }
+                guard let obstacle = clusterState.obstacle(of: member) else { continue }
                 sentences.append(formatter.sentence(about: obstacle, of: member))
             }
         }
@@ -266,7 +268,7 @@ extension LogFigure {
         if filter.keys.isEmpty, content.isHidden(by: filter) {
             summary.append("This write came from `load`. Your own writes are not among the recent entries.")
         }
-        stepList = logs.stepList(of: replication, phases)
+        stepList = logs.stepList(of: replication, clusterStates)
 
         let finalLogs = replication.settled.state.values
         showEntries(from: replication.index, to: replication.index, logEnd: finalLogs.map(\.last).max() ?? .zero)

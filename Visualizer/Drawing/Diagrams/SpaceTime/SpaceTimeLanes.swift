@@ -7,7 +7,7 @@
 //                  ================= links cut ====================
 //     n2   [ follower, term 2   ][ candidate ][ LEADER, term 3     ]
 //
-// All of this comes from the run's phases, the intervals in which no member's state changes.
+// All of this comes from the run's cluster states.
 //
 // Shapes are drawn first, because the time axis fixes their positions: the lanes here, then arrows and dots in
 // SpaceTimeMarks.swift. SpaceTimeLabels.swift fits labels into the remaining space. All lengths are in points.
@@ -107,12 +107,12 @@ struct SpaceTimeLanes {
         // An election starts with the old leader on top. A request's figure already has the contacted member there.
         let list = figure.stepList
         let isElection = figure.client == nil
-        let oldLeader = isElection ? list.phases.phase(at: list.initialMoment).newestLeader : nil
+        let oldLeader = isElection ? list.clusterStates.clusterState(at: list.initialMoment).newestLeader : nil
         var order = figure.groupedBySide(figure.members.sorted { $0 == oldLeader && $1 != oldLeader })
 
         // Reordering could put a partition line between the client and its member, as if the client were cut off too.
         let hasPartition = list.steps.contains { step in
-            !list.phases.phase(at: step.moment).partitionBoundaries(in: order).isEmpty
+            !list.clusterStates.clusterState(at: step.moment).partitionBoundaries(in: order).isEmpty
         }
         if hasPartition, !isElection { return order }
 
@@ -140,14 +140,14 @@ struct SpaceTimeLanes {
         Point(axis.x(step.instant), step.isAtClient ? firstLaneY : laneY(of: step.member))
     }
 
-    // MARK: - From phases to horizontal spans
+    // MARK: - From cluster states to horizontal spans
 
     func roleSpans(of member: MemberID) -> [LaneSpan<Timeline.Bar>] {
         spans(for: member) { roleBar(of: member, in: $0) }
     }
 
     /// Returns the parts of a member's lane in which `condition` holds. Pass `.none` if it isn't about one member.
-    func extents(for member: MemberID, where condition: (Phase) -> Bool) -> [ClosedRange<Double>] {
+    func extents(for member: MemberID, where condition: (ClusterState) -> Bool) -> [ClosedRange<Double>] {
         spans(for: member, condition).filter(\.value).map(\.extent)
     }
 
@@ -159,10 +159,12 @@ struct SpaceTimeLanes {
     }
 
     /// Splits a member's lane wherever `property` changes. Skips spans where it's nil, and those too narrow to see.
-    private func spans<Value: Equatable>(for member: MemberID, _ property: (Phase) -> Value?) -> [LaneSpan<Value>] {
+    private func spans<Value: Equatable>(for member: MemberID, _ property: (ClusterState) -> Value?) -> [LaneSpan<
+        Value
+    >] {
         // Wrapping the value keeps the nil intervals for now, so that we can tell which intervals are really first and
         // last. Those two extend to the lane's ends.
-        let intervals = visiblePhases.joined { Optional(property($0)) }
+        let intervals = visibleStates.joined { Optional(property($0)) }
         var spans: [LaneSpan<Value>] = []
         for (index, interval) in intervals.enumerated() {
             let start = index == 0 ? Self.left : xOfStateChange(at: interval.start, of: member)
@@ -173,25 +175,26 @@ struct SpaceTimeLanes {
         return spans
     }
 
-    /// The phases during the time that the figure covers.
-    private var visiblePhases: [Interval<Phase>] {
+    /// The cluster states during the time that the figure covers.
+    private var visibleStates: [Interval<ClusterState>] {
         let changes = steps.compactMap(\.change)
         let firstMoment = figure.stepList.initialMoment
         let lastMoment = changes.map(\.after.start).reduce(axis.end, max)
-        var phases = figure.stepList.phases.filter {
+        var clusterStates = figure.stepList.clusterStates.filter {
             $0.start <= lastMoment && ($0.end > firstMoment || $0.length == 0)
         }
 
         // Members cut or restore their links one by one. The states in between would only show up as slivers, so we
-        // give those phases the connectivity that the change ends with.
+        // give those cluster states the connectivity that the change ends with.
         for change in changes {
-            for index in phases.indices where (change.moment..<change.after.start).contains(phases[index].start) {
+            for index in clusterStates.indices
+            where (change.moment..<change.after.start).contains(clusterStates[index].start) {
                 for (member, finalState) in change.after.value.members {
-                    phases[index].value.members[member]?.unreachable = finalState.unreachable
+                    clusterStates[index].value.members[member]?.unreachable = finalState.unreachable
                 }
             }
         }
-        return phases
+        return clusterStates
     }
 
     /// Lines a state change up with the step that caused it, since steps with the same timestamp can be drawn apart.
@@ -203,8 +206,9 @@ struct SpaceTimeLanes {
 
     /// Returns the bar for a member's role, or nil if it isn't in the cluster. This is a simpler version of the
     /// timeline's bar, in which only leaders and candidates get their term's color so that they stand out.
-    private func roleBar(of member: MemberID, in phase: Phase) -> Timeline.Bar? {
-        guard var bar = formatter.names.bar(of: member, in: phase), let state = phase.members[member] else {
+    private func roleBar(of member: MemberID, in clusterState: ClusterState) -> Timeline.Bar? {
+        guard var bar = formatter.names.bar(of: member, in: clusterState), let state = clusterState.members[member]
+        else {
             return nil
         }
         if state.isAwaitingAdd, !state.leads { return nil }
@@ -215,9 +219,9 @@ struct SpaceTimeLanes {
         }
 
         // Everyone else is gray. The label mentions a fault if there is one, or else the term in an election.
-        let role = phase.members[member].role
+        let role = clusterState.members[member].role
         let style = BoxStyle(fill: Palette.followerBackground, line: Palette.white).drawn(isInferred: state.isInferred)
-        if let fault = formatter.names.fault(of: member, in: phase) {
+        if let fault = formatter.names.fault(of: member, in: clusterState) {
             return Timeline.Bar(labels: ["\(role), \(fault)", fault], style: style, color: Palette.fault)
         }
         let labels = figure.client == nil ? ["\(role), term \(state.term)", role] : [role]
@@ -276,9 +280,9 @@ struct SpaceTimeLanes {
         func status(_ text: String, _ color: Color) -> RichText {
             RichText(wrapping: text, width: Self.statusWidth, size: 7.5, color)
         }
-        let phase = figure.stepList.phases.phase(at: figure.stepList.initialMoment)
-        let state = phase.members[member]
-        if let fault = formatter.names.fault(of: member, in: phase) {
+        let clusterState = figure.stepList.clusterStates.clusterState(at: figure.stepList.initialMoment)
+        let state = clusterState.members[member]
+        if let fault = formatter.names.fault(of: member, in: clusterState) {
             return status(state?.leads == true ? "leader, " + fault : fault, Palette.fault)
         }
         return figure.client == nil ? nil : status(state.role.lowercased(), Palette.muted)

@@ -182,8 +182,8 @@ extension SpaceTimeLanes {
     private func endOfUndelivered(_ message: StepMessage, from start: Point, edgeOffset: Double) -> Point {
         let receiverY = laneY(of: message.content.to)
         let targetY = receiverY - edgeOffset * UndeliveredLayout.stopDistance
-        let phase = figure.stepList.phases.phase(at: message.sent.moment)
-        let partitionYs = phase.partitionBoundaries(in: members).map(partitionLineY)
+        let clusterState = figure.stepList.clusterStates.clusterState(at: message.sent.moment)
+        let partitionYs = clusterState.partitionBoundaries(in: members).map(partitionLineY)
         let crossedYs = partitionYs.filter { min(start.y, targetY) < $0 && $0 < max(start.y, targetY) }
         let firstCrossedY = crossedYs.min { abs($0 - start.y) < abs($1 - start.y) }
 
@@ -242,7 +242,7 @@ extension SpaceTimeLanes {
         if let end = fsync.end, !step.isUnfinishedFsync { return start...max(start, axis.x(end)) }
 
         // An unfinished fsync runs to the edge of the figure, unless its member goes down first.
-        let downtimes = extents(for: step.member) { phase in phase.members[step.member]?.isUp == false }
+        let downtimes = extents(for: step.member) { clusterState in clusterState.members[step.member]?.isUp == false }
         let nextDowntime = downtimes.first { $0.lowerBound >= start }
         return start...(nextDowntime?.lowerBound ?? Self.unfinishedFsyncEnd)
     }

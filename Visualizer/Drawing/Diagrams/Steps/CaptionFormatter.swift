@@ -112,8 +112,8 @@ struct CaptionFormatter {
 
     /// Formats a write's command. Traces only record a put's value when it's applied, so we prefer the applied change.
     func command(_ write: WriteEpisode) -> String {
-        if write.path.request.method == .put, let written = write.changes.first { return Self.command(written) }
-        return command(write.path.request, arrival: write.client.arrival)
+        if write.events.request.method == .put, let written = write.changes.first { return Self.command(written) }
+        return command(write.events.request, arrival: write.client.arrival)
     }
 
     /// Returns a noun phrase for an error, quoting its message if we know it.

@@ -269,7 +269,7 @@ extension DiagramRequest {
         notes += history.clusterNotes
 
         if hasIncompleteTraces { notes.append("The traces are incomplete.") }
-        let untraced = CaptionFormatter(self).list(history.lanes.filter(\.isInferred).map(\.member))
+        let untraced = CaptionFormatter(self).list(history.boots.filter(\.isInferred).map(\.member))
         if !untraced.isEmpty { notes.append("\(untraced) \(history.missingTrace); inferred from messages.") }
         return notes
     }

@@ -12,7 +12,7 @@
 //
 // READ NEXT  WaterfallTiming.swift
 
-/// One stage of a request, and how long it took.
+/// One part of a request, and how long it took.
 package struct WaterfallSegment: Hashable, Sendable {
     package let name: String
     package let nanoseconds: Int64

@@ -1,8 +1,8 @@
 // WaterfallTiming.swift: breaks a read's or write's latency down into the segments of a waterfall chart.
 //
-// A `WritePath` or `ReadPath` lists the trace events that a request passed through, such as being proposed, committed
-// and applied. We walk through them like a stopwatch taking lap times. If an event is missing, its time simply counts
-// toward the next segment.
+// A `WriteEvents` or `ReadEvents` lists the trace events that a request passed through, such as being proposed,
+// committed and applied. We walk through them like a stopwatch taking lap times. If an event is missing, its time
+// simply counts toward the next segment.
 //
 // Members' clocks aren't synchronized, so we only ever subtract two timestamps from the same member. To find the time
 // spent on the network, we take the leader's round-trip time and subtract the follower's processing time.
@@ -15,47 +15,47 @@ package import TraceModel
 
 extension Waterfall {
     /// Measures a write. The result is empty if the trace has no timestamps or no reply.
-    package init(_ path: WritePath, in history: CausalHistory, _ names: MemberNames) {
-        guard path.replied != nil || path.rejected != nil else { return }
-        var stopwatch = Stopwatch(history: history, lastEvent: path.received)
-        if path.rejected != nil {
-            stopwatch.lap("check, reject", upTo: path.rejected, Palette.busy)
+    package init(_ events: WriteEvents, in history: CausalHistory, _ names: MemberNames) {
+        guard events.replied != nil || events.rejected != nil else { return }
+        var stopwatch = Stopwatch(history: history, lastEvent: events.received)
+        if events.rejected != nil {
+            stopwatch.lap("check, reject", upTo: events.rejected, Palette.busy)
         } else {
-            stopwatch.lap("check, batch, propose", upTo: path.proposed, Palette.busy)
+            stopwatch.lap("check, batch, propose", upTo: events.proposed, Palette.busy)
 
             // The members save the entry to their write-ahead logs (WALs) in parallel. If a follower's reply completed
             // the quorum, that's what the request waited for. Otherwise we show the local WAL write.
-            if let follower = path.decidingFollower {
+            if let follower = events.decidingFollower {
                 stopwatch.lap("send to the follower", upTo: follower.sent, Palette.busy)
                 stopwatch.measureRoundTrip(to: follower, named: names[follower.member])
             } else {
-                stopwatch.lap("pass to the WAL writer", upTo: path.issued, Palette.busy)
-                stopwatch.measureLocalWALWrite(path)
+                stopwatch.lap("pass to the WAL writer", upTo: events.issued, Palette.busy)
+                stopwatch.measureLocalWALWrite(events)
             }
 
-            let applyName = path.index == .zero ? "leader: commit; here: apply" : "apply"
-            stopwatch.lap("commit", upTo: path.committed, Palette.busy)
-            stopwatch.lap(applyName, upTo: path.applied, Palette.applying)
-            stopwatch.lap("reply", upTo: path.replied, Palette.busy)
+            let applyName = events.index == .zero ? "leader: commit; here: apply" : "apply"
+            stopwatch.lap("commit", upTo: events.committed, Palette.busy)
+            stopwatch.lap(applyName, upTo: events.applied, Palette.applying)
+            stopwatch.lap("reply", upTo: events.replied, Palette.busy)
         }
-        stopwatch.lap("send the response", upTo: path.flushed, Palette.busy)
+        stopwatch.lap("send the response", upTo: events.flushed, Palette.busy)
         self = stopwatch.waterfall
     }
 
     /// Measures a read. The result is empty if the trace has no timestamps or no reply.
-    package init(_ path: ReadPath, in history: CausalHistory) {
-        guard let end = path.replied ?? path.rejected else { return }
-        var stopwatch = Stopwatch(history: history, lastEvent: path.received)
+    package init(_ events: ReadEvents, in history: CausalHistory) {
+        guard let end = events.replied ?? events.rejected else { return }
+        var stopwatch = Stopwatch(history: history, lastEvent: events.received)
 
         // A linearizable read first learns the leader's commit index (the read index), and then waits until the member
         // has applied the log that far.
-        if path.queued != nil {
-            stopwatch.lap("wait for the batch", upTo: path.requested ?? path.queued, Palette.busy)
-            stopwatch.lap("get the read index", upTo: path.indexKnown ?? path.rejected, Palette.waiting)
-            stopwatch.lap("wait until it is applied", upTo: path.caughtUp, Palette.waiting)
+        if events.queued != nil {
+            stopwatch.lap("wait for the batch", upTo: events.requested ?? events.queued, Palette.busy)
+            stopwatch.lap("get the read index", upTo: events.indexKnown ?? events.rejected, Palette.waiting)
+            stopwatch.lap("wait until it is applied", upTo: events.caughtUp, Palette.waiting)
         }
-        stopwatch.lap(path.rejected == nil ? "read and reply" : "check, reject", upTo: end, Palette.reading)
-        stopwatch.lap("send the response", upTo: path.flushed, Palette.busy)
+        stopwatch.lap(events.rejected == nil ? "read and reply" : "check, reject", upTo: end, Palette.reading)
+        stopwatch.lap("send the response", upTo: events.flushed, Palette.busy)
         self = stopwatch.waterfall
     }
 }
@@ -76,8 +76,8 @@ private struct Stopwatch {
     }
 
     /// Adds the member's own WAL write, with a separate segment for the fsync if the WAL writer timed it.
-    mutating func measureLocalWALWrite(_ path: WritePath) {
-        guard let synced = path.synced, synced > lastEvent else { return }
+    mutating func measureLocalWALWrite(_ events: WriteEvents) {
+        guard let synced = events.synced, synced > lastEvent else { return }
         guard let totalTime = history.elapsed(from: lastEvent, to: synced) else { return }
         lastEvent = synced
 
@@ -91,7 +91,7 @@ private struct Stopwatch {
     }
 
     /// Adds the round trip to a follower, split into the network, the follower's disk and its other work.
-    mutating func measureRoundTrip(to follower: FollowerPath, named name: String) {
+    mutating func measureRoundTrip(to follower: FollowerEvents, named name: String) {
         guard let replyReceived = follower.replyReceived,
             let roundTrip = history.elapsed(from: follower.sent, to: replyReceived),
             let reportedTime = history.elapsed(from: follower.received, to: follower.acknowledgmentSent)

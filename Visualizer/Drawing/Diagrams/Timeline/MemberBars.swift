@@ -72,9 +72,9 @@ extension MemberState {
 
 extension MemberNames {
     /// Returns a member's bar with any faults added to its labels, or nil if it isn't in the cluster.
-    func bar(of member: MemberID, in phase: Phase) -> Timeline.Bar? {
-        guard var bar = phase.members[member]?.bar else { return nil }
-        if let fault = fault(of: member, in: phase) {
+    func bar(of member: MemberID, in clusterState: ClusterState) -> Timeline.Bar? {
+        guard var bar = clusterState.members[member]?.bar else { return nil }
+        if let fault = fault(of: member, in: clusterState) {
             // Try the two fullest role labels together with the fault. If that's too long, prefer the fault alone.
             let combined = bar.labels.prefix(2).map { role in "\(role), \(fault)" }
             bar.labels = combined + [fault] + bar.labels
@@ -83,10 +83,10 @@ extension MemberNames {
     }
 
     /// Lists what's wrong with a member, such as "isolated, slow disk". Returns nil if it's healthy or down.
-    func fault(of member: MemberID, in phase: Phase) -> String? {
-        guard let state = phase.members[member], state.isUp else { return nil }
+    func fault(of member: MemberID, in clusterState: ClusterState) -> String? {
+        guard let state = clusterState.members[member], state.isUp else { return nil }
         var faults: [String] = []
-        if let networkFault = connectivityFault(of: member, in: phase) { faults.append(networkFault) }
+        if let networkFault = connectivityFault(of: member, in: clusterState) { faults.append(networkFault) }
         if state.delay > 0 { faults.append("delay \(state.delay) ms") }
         if let disk = state.disk { faults.append(disk == .hangingDisk ? "disk hangs" : "slow disk") }
 
@@ -95,10 +95,10 @@ extension MemberNames {
         return faults.isEmpty ? nil : faults.joined(separator: ", ")
     }
 
-    private func connectivityFault(of member: MemberID, in phase: Phase) -> String? {
-        if phase.isIsolated(member) { return "isolated" }
-        if phase.isInMinority(member) { return "in a minority" }
-        let unreachablePeers = sortedList(phase.lostLinks(of: member))
+    private func connectivityFault(of member: MemberID, in clusterState: ClusterState) -> String? {
+        if clusterState.isIsolated(member) { return "isolated" }
+        if clusterState.isInMinority(member) { return "in a minority" }
+        let unreachablePeers = sortedList(clusterState.lostLinks(of: member))
         return unreachablePeers.isEmpty ? nil : "no link to \(unreachablePeers)"
     }
 }

@@ -30,7 +30,8 @@ extension Timeline {
         }
 
         let names = clusters.count > 1 ? MemberNames(run) : request.names
-        try self.init(run.phases, names, request.filter, midnight: nil, hasSymptoms: clusters.allSatisfy(\.hasSymptoms))
+        try self.init(
+            run.clusterStates, names, request.filter, midnight: nil, hasSymptoms: clusters.allSatisfy(\.hasSymptoms))
         boundary = request.history.boundaries.joined(separator: " ")
         if clusters.count > 1 {
             addClusters(of: run)
@@ -53,12 +54,12 @@ extension Timeline {
 
     private mutating func addFaultsAndEpisodes(of cluster: TimelineCluster) {
         // These notes come first, so that episodes can attach their numbers to them.
-        addStateChangeNotes(from: cluster.phases, names: cluster.names)
-        addAlarmNotes(from: cluster.run.phases)
+        addStateChangeNotes(from: cluster.clusterStates, names: cluster.names)
+        addAlarmNotes(from: cluster.run.clusterStates)
         for event in cluster.run.flaggedEvents { addEventFlag(at: event, in: cluster) }
         for election in cluster.run.elections { addTransfers(of: election, in: cluster) }
 
-        let formatter = ElectionFormatter(cluster.request, cluster.run.phases)
+        let formatter = ElectionFormatter(cluster.request, cluster.run.clusterStates)
         for episode in cluster.run.episodes {
             if episode.kind == .election { addElection(episode, in: cluster, formatter) }
             if episode.kind == .replication { addCatchUp(episode, in: cluster) }
@@ -129,19 +130,18 @@ extension Timeline {
     /// Flags each leadership transfer, except in a shutdown. Leaders can also start one by themselves, so we say why.
     private mutating func addTransfers(of election: ElectionEpisode, in cluster: TimelineCluster) {
         let history = cluster.history
-        for stage in election.stages {
-            guard let target = election.transferTarget(in: stage) else { continue }
+        for handover in election.handovers {
             let reason =
-                switch election.stepDownReason(of: stage) {
+                switch handover.reason {
                 case .clientRequest: " on request"
                 case .stopping: " before it stops"
                 case .overdueDisk: " because of its disk"
                 default: ""
                 }
-            let event = stage.events[0]
+            let event = handover.event
             let leader = history.member(at: event)
-            let verb = election.isFailedTransfer(stage) ? "fails to hand" : "hands"
-            let text = "\(cluster.names[leader]) \(verb) over to \(cluster.names[target])\(reason)"
+            let verb = handover.hasFailed ? "fails to hand" : "hands"
+            let text = "\(cluster.names[leader]) \(verb) over to \(cluster.names[handover.target])\(reason)"
 
             // Inserting at the front keeps the transfer ahead of any effects that have the same timestamp.
             let rank: Note.Rank = election.isShutdown ? .major : .flag
@@ -184,7 +184,7 @@ extension Timeline {
         // In another cluster than the one that we number, a membership change can make do with its flag.
         let isRoutine = election.isShutdown || (!cluster.isNumbered && election.isMembershipChange)
         let caption = isRoutine ? "" : formatter.caption(of: election)
-        attach(episode, of: cluster, to: cause, topic: election.topic, caption: caption)
+        attach(episode, of: cluster, to: cause, topic: election.topic.rawValue, caption: caption)
     }
 
     /// Adds an episode in which a member's Raft log had to be brought in line with the leader's.
@@ -210,7 +210,7 @@ extension Timeline {
     private func rejoinCaption(for episode: Episode, absence: Int64, in cluster: TimelineCluster) -> String {
         let member = episode.members[0]
         let name = cluster.names[member]
-        let priorState = cluster.phases.last { $0.start < episode.start }?.value.members[member]
+        let priorState = cluster.clusterStates.last { $0.start < episode.start }?.value.members[member]
         if priorState?.presence == .notStarted { return "\(name) joined, and needed the whole log." }
 
         let hadDiskFault = priorState?.disk != nil || priorState?.impairment == .waitingForDisk
@@ -264,24 +264,7 @@ extension Timeline {
 extension TimelineCluster {
     /// Outages are detected from symptoms that members report, so we may miss some if a leader wasn't traced.
     fileprivate var hasSymptoms: Bool {
-        let hasUntracedLeader = run.phases.contains { $0.value.leader.map(history.isInferred) == true }
+        let hasUntracedLeader = run.clusterStates.contains { $0.value.leader.map(history.isInferred) == true }
         return history.membersWithoutSymptoms.isEmpty && !hasUntracedLeader
-    }
-}
-
-extension ElectionEpisode {
-    fileprivate var isMembershipChange: Bool {
-        stages.filter(\.isDisturbance).allSatisfy { $0.kind == .membershipChange } && election == nil
-    }
-
-    /// What the caption calls this episode. The type also covers faults and membership changes that led to no election.
-    fileprivate var topic: String {
-        if stages.contains(where: { $0.isElection || $0.isCampaign }) { return "election" }
-        switch stages.first(where: \.isDisturbance)?.kind {
-        case .membershipChange: return "membership"
-        case .transfer: return "transfer"
-        case nil where stages.contains(where: \.isStepDown) || oldLeader == nil: return "no leader"
-        default: return "fault"
-        }
     }
 }

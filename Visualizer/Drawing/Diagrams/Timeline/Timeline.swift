@@ -9,8 +9,8 @@
 //                                 +--> Timeline --+--TimelineStrip.swift-> the web pages' scrubber
 //     logs ----LogTimeline.swift--'               '--TimelineSlide.swift-> lanes, with time running right
 //
-// Both sources start by dividing the run into phases, the intervals in which no member's state changes. The members'
-// roles and the outages are derived from those. All times are in nanoseconds.
+// Both sources start by dividing the run into cluster states. The members' roles and the outages are derived from
+// those. All times are in nanoseconds.
 //
 // SHOWN BY   TimelineTests, test_timeline.py
 // READ NEXT  TimelineNotes.swift
@@ -113,7 +113,7 @@ package struct Timeline {
     let names: MemberNames
     /// The members that get a lane.
     let members: [MemberID]
-    let phases: [Interval<Phase>]
+    let clusterStates: [Interval<ClusterState>]
     /// The periods in which writes were unavailable.
     let outages: [Interval<Outage>]
     /// The part of the run to draw.
@@ -143,19 +143,22 @@ package struct Timeline {
     var captions: [Caption] = []
 
     /// Creates a timeline from the states that server logs show. `midnight` is the start of their first day.
-    package init(_ allPhases: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64)
+    package init(_ allStates: [Interval<ClusterState>], _ names: MemberNames, _ filter: Filter, midnight: Int64)
         throws(DiagramError)
     {
-        try self.init(allPhases, names, filter, midnight: midnight, hasSymptoms: false)
-        addStateChangeNotes(from: allPhases, names: self.names)
+        try self.init(allStates, names, filter, midnight: midnight, hasSymptoms: false)
+        addStateChangeNotes(from: allStates, names: self.names)
         addLeaderlessNotes()
     }
 
     /// Creates a timeline with the members' states and a headline, but no notes yet. Traces have no `midnight`.
-    init(_ allPhases: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64?, hasSymptoms: Bool)
+    init(
+        _ allStates: [Interval<ClusterState>], _ names: MemberNames, _ filter: Filter, midnight: Int64?,
+        hasSymptoms: Bool
+    )
         throws(DiagramError)
     {
-        let wholeRun = (allPhases.first?.start ?? 0)...(allPhases.last?.end ?? 0)
+        let wholeRun = (allStates.first?.start ?? 0)...(allStates.last?.end ?? 0)
         origin = midnight ?? wholeRun.lowerBound
         var requested = wholeRun
         if let time = filter.time { requested = (origin + time.lowerBound)...(origin + time.upperBound) }
@@ -164,12 +167,12 @@ package struct Timeline {
         self.hasSymptoms = hasSymptoms
         isFromLogs = midnight != nil
         range = requested.clamped(to: wholeRun)
-        phases = allPhases.compactMap { $0.clipped(to: requested) }
-        outages = allPhases.outages.compactMap { $0.clipped(to: requested) }
-        let hasUnknownStates = phases.contains(where: \.value.hasUnknownMember)
+        clusterStates = allStates.compactMap { $0.clipped(to: requested) }
+        outages = allStates.outages.compactMap { $0.clipped(to: requested) }
+        let hasUnknownStates = clusterStates.contains(where: \.value.hasUnknownMember)
         let beginsWithOutage = outages.first?.start == wholeRun.lowerBound
         mayUnderstateOutages = !hasSymptoms || hasUnknownStates || beginsWithOutage
-        hasSeveralClusters = Set(allPhases.flatMap { $0.value.members.values.map(\.cluster) }).count > 1
+        hasSeveralClusters = Set(allStates.flatMap { $0.value.members.values.map(\.cluster) }).count > 1
         members = try filter.chosenMembers(names)
         guard requested.overlaps(wholeRun) else {
             let start = timestamp(wholeRun.lowerBound)
@@ -223,7 +226,7 @@ package struct Timeline {
     /// With more leaders than this, the headline counts them instead of naming them.
     private static let maxNamedLeaders = 4
 
-    private var hasUnknownStates: Bool { phases.contains(where: \.value.hasUnknownMember) }
+    private var hasUnknownStates: Bool { clusterStates.contains(where: \.value.hasUnknownMember) }
 
     /// A sentence to append to the headline, about how long writes were unavailable. Empty if they never were.
     var availabilitySummary: String {
@@ -240,11 +243,11 @@ package struct Timeline {
     /// A sentence about a long wait for the first leader that we can't call an outage, because members without a trace
     /// could have had a quorum. Empty if there was none.
     private var unknownBeginning: String {
-        guard let firstLed = phases.first(where: { $0.value.newestLeader != nil }) else { return "" }
-        let unknownPhases = phases.filter {
+        guard let firstLed = clusterStates.first(where: { $0.value.newestLeader != nil }) else { return "" }
+        let unknownStates = clusterStates.filter {
             $0.start < firstLed.start && $0.value.hasUnknownMember && !$0.value.isOutage
         }
-        guard unknownPhases.reduce(0, { $0 + $1.length }) > Self.leaderlessThreshold else { return "" }
+        guard unknownStates.reduce(0, { $0 + $1.length }) > Self.leaderlessThreshold else { return "" }
         return " No leader is on record for the first \(Self.duration(firstLed.start - range.lowerBound))."
     }
 
@@ -274,9 +277,9 @@ package struct Timeline {
         var seen: Set<Leadership> = []
         var leaders: [String] = []
         var previous: Leadership?
-        for phase in phases {
-            // A phase can have several leaders, since a replaced one may not have noticed yet.
-            let leading = phase.value.members.filter(\.value.leads).sorted {
+        for clusterState in clusterStates {
+            // A cluster state can have several leaders, since a replaced one may not have noticed yet.
+            let leading = clusterState.value.members.filter(\.value.leads).sorted {
                 ($0.value.cluster, $0.value.term, $0.key) < ($1.value.cluster, $1.value.term, $1.key)
             }
             for (member, state) in leading {

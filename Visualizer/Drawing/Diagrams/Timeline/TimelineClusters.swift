@@ -19,7 +19,7 @@ import TraceModel
 /// One of the clusters on a timeline.
 struct TimelineCluster {
     let run: RunSummary
-    let phases: [Interval<Phase>]
+    let clusterStates: [Interval<ClusterState>]
     /// The user's request, narrowed to this cluster and using the names of the timeline's lanes.
     let request: DiagramRequest
     let names: MemberNames
@@ -38,7 +38,7 @@ struct TimelineCluster {
         if hasOthers { narrowed.names = MemberNames(wholeRun).forMembers(of: cluster) }
 
         run = cluster.summary
-        phases = cluster.phases
+        clusterStates = cluster.clusterStates
         self.request = narrowed
         names = narrowed.names.withoutDomains
         lineage = cluster.history.clusters.lineage

@@ -28,16 +28,16 @@ extension TimelineSlide {
     private static let gapBeforeEndLabel = 2.0
 
     mutating func drawMemberLanes() {
-        let phases = phasesWithoutSlivers()
+        let clusterStates = statesWithoutSlivers()
         let isTall = timeline.members.count <= Self.maxMembersForTallLanes
         let height = fontSize * (isTall ? Self.memberLaneHeight.tall : Self.memberLaneHeight.thin)
         let faultOutline = BoxStyle(line: Palette.fault, lineWidth: 1.2)
 
         for member in timeline.members {
-            let roles = phases.joined { timeline.names.bar(of: member, in: $0) }
+            let roles = clusterStates.joined { timeline.names.bar(of: member, in: $0) }
             drawLane(Timeline.Lane(label: timeline.names[member], bars: roles), height: height, isMember: true)
 
-            let faults = phases.joined { timeline.names.fault(of: member, in: $0) }
+            let faults = clusterStates.joined { timeline.names.fault(of: member, in: $0) }
             for fault in faults { drawBox(extent(of: fault), y: bottom + height / 2, height: height + 1, faultOutline) }
             bottom += height + fontSize * Self.gapBelowLane.member
         }
@@ -52,21 +52,21 @@ extension TimelineSlide {
 
     /// Returns the members' states over time, with each network change made instantaneous. Members cut or restore their
     /// links one by one, and the states in between would clutter the lanes with slivers.
-    private func phasesWithoutSlivers() -> [Interval<Phase>] {
-        var phases = timeline.phases
-        let networkStates = phases.joined { $0.members.mapValues(\.unreachable) }
+    private func statesWithoutSlivers() -> [Interval<ClusterState>] {
+        var clusterStates = timeline.clusterStates
+        let networkStates = clusterStates.joined { $0.members.mapValues(\.unreachable) }
         let slivers = networkStates.dropFirst().filter { state in
             state.length < Self.sliverDuration && axis.x(state.end) < axis.x(state.start) + Self.sliverWidth
         }
 
-        // Each phase in a sliver copies the next phase's links. Going backward gives them all the final state.
-        for index in phases.indices.dropLast().reversed() {
-            guard slivers.contains(where: { $0.contains(phases[index].start) }) else { continue }
-            for (member, nextState) in phases[index + 1].value.members {
-                phases[index].value.members[member]?.unreachable = nextState.unreachable
+        // Each cluster state in a sliver copies the next one's links. Going backward gives them all the final state.
+        for index in clusterStates.indices.dropLast().reversed() {
+            guard slivers.contains(where: { $0.contains(clusterStates[index].start) }) else { continue }
+            for (member, nextState) in clusterStates[index + 1].value.members {
+                clusterStates[index].value.members[member]?.unreachable = nextState.unreachable
             }
         }
-        return phases
+        return clusterStates
     }
 
     private mutating func drawLane(_ lane: Timeline.Lane, height: Double, isMember: Bool) {

@@ -1,8 +1,8 @@
 // TimelineNotes.swift: describes changes to the members, the network and alarms as one-line timeline notes.
 //
-// A run is divided into phases, the intervals in which no member's state changes. Comparing each phase with the next
-// gives a list of `PhaseChange` values, and this file turns them into notes such as "n1 crashes" or "n2 wins term 3".
-// It needs nothing but the phases, so it works for timelines from both traces and server logs.
+// A run is divided into cluster states. Comparing each cluster state with the next gives a list of `StateChange`
+// values, and this file turns them into notes such as "n1 crashes" or "n2 wins term 3". It needs nothing but the
+// cluster states, so it works for timelines from both traces and server logs.
 //
 // READ NEXT  MemberBars.swift
 
@@ -14,8 +14,8 @@ extension Timeline {
     /// Members briefly have no leader in every election, so we only report periods longer than this.
     static let leaderlessThreshold = 2 * second
 
-    mutating func addStateChangeNotes(from allPhases: [Interval<Phase>], names: MemberNames) {
-        for change in allPhases.changes(of: names.members) {
+    mutating func addStateChangeNotes(from allStates: [Interval<ClusterState>], names: MemberNames) {
+        for change in allStates.changes(of: names.members) {
             guard let text = names.describe(change) else { continue }
             var note = Note(time: change.moment, text: text, color: change.isFault ? .failure : .plain)
             note.members = change.member == .none ? names.members : [change.member]
@@ -37,7 +37,9 @@ extension Timeline {
     /// Notes each member's long leaderless periods. Logs don't record faults, so that may be the only sign of one.
     mutating func addLeaderlessNotes() {
         for member in members {
-            let intervals = phases.joined { phase in phase.members[member].map { $0.isUp && $0.leader == .none } }
+            let intervals = clusterStates.joined { clusterState in
+                clusterState.members[member].map { $0.isUp && $0.leader == .none }
+            }
             for interval in intervals {
                 let isLeaderless = interval.value
                 guard isLeaderless, interval.length > Self.leaderlessThreshold else { continue }
@@ -48,9 +50,9 @@ extension Timeline {
     }
 
     /// Notes each time that an alarm, which signals a full or corrupt database, was raised or cleared.
-    mutating func addAlarmNotes(from allPhases: [Interval<Phase>]) {
+    mutating func addAlarmNotes(from allStates: [Interval<ClusterState>]) {
         var previousAlarms: [TraceAlarm] = []
-        for interval in allPhases.joined(by: { $0.alarms }) {
+        for interval in allStates.joined(by: { $0.alarms }) {
             let alarms = interval.value
             for alarm in alarms where !previousAlarms.contains(alarm) {
                 addFlag("\(alarm.label) alarm raised", at: interval.start)
@@ -65,7 +67,7 @@ extension Timeline {
 
 extension MemberNames {
     /// Returns the text for a change's note, or nil if it doesn't get one here.
-    fileprivate func describe(_ change: PhaseChange) -> String? {
+    fileprivate func describe(_ change: StateChange) -> String? {
         let name = self[change.member]
         return switch change.kind {
         case .added(let isLearner): isLearner ? "\(name) added as a learner" : "\(name) added"
@@ -96,19 +98,21 @@ extension MemberNames {
 
     // MARK: - The network
 
-    /// Summarizes newly cut links as `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`. `phase` is the
-    /// state afterward.
-    private func describe(cutting links: [MemberLink], _ phase: Phase) -> String {
+    /// Summarizes newly cut links as `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`. `clusterState` is
+    /// the state afterward.
+    private func describe(cutting links: [MemberLink], _ clusterState: ClusterState) -> String {
         // Start with the members that these cuts have isolated completely.
         var parts: [String] = []
         let isolated = members.filter { member in
-            phase.isIsolated(member) && links.contains { $0.one == member || $0.other == member }
+            clusterState.isIsolated(member) && links.contains { $0.one == member || $0.other == member }
         }
         if !isolated.isEmpty { parts.append(isolated.map { self[$0] }.asEnglishList + " isolated") }
 
         // If the remaining cuts split the cluster cleanly, name the sides. Otherwise list the links.
         let remainingLinks = links.filter { !isolated.contains($0.one) && !isolated.contains($0.other) }
-        if remainingLinks.count > 1, let sides = phase.sides(among: members.filter { !phase.isIsolated($0) }) {
+        if remainingLinks.count > 1,
+            let sides = clusterState.sides(among: members.filter { !clusterState.isIsolated($0) })
+        {
             parts.append("partition " + sides.map(list).sorted().joined(separator: " | "))
         } else if !remainingLinks.isEmpty {
             parts.append(list(remainingLinks) + " cut")
@@ -116,8 +120,8 @@ extension MemberNames {
         return parts.joined(separator: ", ")
     }
 
-    private func describe(restoring links: [MemberLink], _ phase: Phase) -> String {
-        phase.cutLinks(among: members).isEmpty ? "network heals" : list(links) + " restored"
+    private func describe(restoring links: [MemberLink], _ clusterState: ClusterState) -> String {
+        clusterState.cutLinks(among: members).isEmpty ? "network heals" : list(links) + " restored"
     }
 
     /// Formats links as `link n1-n2` or `links n1-n2, n1-n3`.
@@ -129,7 +133,7 @@ extension MemberNames {
 
 // MARK: - Wording
 
-extension PhaseChange.Kind {
+extension StateChange.Kind {
     /// The wording for when this happens to several members together. Nil if it rarely does.
     fileprivate var pluralVerb: String? {
         switch self {

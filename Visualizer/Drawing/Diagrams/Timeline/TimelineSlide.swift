@@ -133,7 +133,7 @@ struct TimelineSlide {
             altText: ([timeline.summary] + altText + [timeline.boundary].filter { !$0.isEmpty }).joined(separator: " "))
 
         if !isFigureOnly { drawHeading() }
-        if !timeline.phases.isEmpty { drawFigure(maxRows: layout.maxRows, extraLanes: lanes) }
+        if !timeline.clusterStates.isEmpty { drawFigure(maxRows: layout.maxRows, extraLanes: lanes) }
         if !isFigureOnly {
             drawCaptions(layout.captions, columns: layout.captionColumns)
             drawFootnotes(
@@ -232,7 +232,9 @@ struct TimelineSlide {
 
     private var legend: [String] {
         let hasDots = timeline.lanes.contains { !$0.dots.isEmpty }
-        let hasInferredStates = timeline.phases.contains { $0.value.members.values.contains(where: \.isInferred) }
+        let hasInferredStates = timeline.clusterStates.contains {
+            $0.value.members.values.contains(where: \.isInferred)
+        }
 
         var legend: [String] = []
         if !timeline.outages.isEmpty { legend.append("Red shading: \(timeline.outageLegend).") }

@@ -63,7 +63,7 @@ extension Timeline {
 
         // Renewals aren't in the Raft log, so a new leader can't know how much time is left and restarts every lease's
         // timer. We show that by starting a new bar at each election.
-        let electionTimes = run.elections.compactMap(\.election).map { run.history.moment(of: $0.events[0]) }
+        let electionTimes = run.elections.compactMap(\.victory).map { run.history.moment(of: $0) }
         let restarts = electionTimes.filter { lifetime.start < $0 && $0 < lifetime.end }
         let initialBar = Bar(labels: ["TTL \(lease.granted.ttl) s"], style: Palette.held)
         let restartedBar = Bar(labels: ["TTL restarted by the new leader", "TTL restarted"], style: Palette.held)

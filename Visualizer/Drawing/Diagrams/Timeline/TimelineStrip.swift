@@ -107,8 +107,9 @@ package struct TimelineStrip: Sendable {
 
     private mutating func addLane(of member: MemberID, from timeline: Timeline) {
         let name = timeline.names[member]
-        let roles = timeline.phases.joined { phase -> Role? in
-            guard let state = phase.members[member], let bar = timeline.names.bar(of: member, in: phase) else {
+        let roles = timeline.clusterStates.joined { clusterState -> Role? in
+            guard let state = clusterState.members[member], let bar = timeline.names.bar(of: member, in: clusterState)
+            else {
                 return nil
             }
             let isUnknown = state.presence == .unknown
@@ -122,7 +123,7 @@ package struct TimelineStrip: Sendable {
             items.append(item)
         }
 
-        let faults = timeline.phases.joined { timeline.names.fault(of: member, in: $0) }
+        let faults = timeline.clusterStates.joined { timeline.names.fault(of: member, in: $0) }
         for fault in faults { items.append(Item(.fault, fault, member: name, [fault.value])) }
     }
 
@@ -135,8 +136,8 @@ package struct TimelineStrip: Sendable {
     /// Adds the outages since the first election. Unlike the timeline's own list, this counts a final shutdown as one,
     /// because a live run may still continue.
     private mutating func addOutages(from timeline: Timeline) {
-        let sinceFirstLeader = Array(timeline.phases.drop { $0.value.leader == nil })
-        let outages = sinceFirstLeader.joined { phase in phase.isOutage ? true : nil }
+        let sinceFirstLeader = Array(timeline.clusterStates.drop { $0.value.leader == nil })
+        let outages = sinceFirstLeader.joined { clusterState in clusterState.isOutage ? true : nil }
         items += outages.map { Item(.outage, $0) }
     }
 

@@ -55,7 +55,7 @@ struct TimelineTable {
     private let cellWidth: Int
     private let episodeWidth: Int
     /// The members' states on the previous line. We only print a term when it changes.
-    private var previousPhase = Phase()
+    private var previousState = ClusterState()
 
     /// Appends the table to `page`.
     init(_ timeline: Timeline, rows: [Row], on page: TextPage) {
@@ -85,8 +85,9 @@ struct TimelineTable {
     }
 
     private mutating func addRow(_ row: Row, brackets: [BracketPart], nextTime: Int64) {
-        let phase = settledPhase(after: row, nextTime: nextTime)
-        let outageMarker = TextSpan(showsOutage(row, settledPhase: phase, nextTime: nextTime) ? " !" : "  ", .failure)
+        let clusterState = settledState(after: row, nextTime: nextTime)
+        let outageMarker = TextSpan(
+            showsOutage(row, settledState: clusterState, nextTime: nextTime) ? " !" : "  ", .failure)
         let stateWidth = Self.outageMarkerWidth + cellWidth * timeline.members.count
         let textWidth = max(Self.minTextWidth, page.width - timeWidth - stateWidth - episodeWidth - brackets.count)
         let textColor = row.count == 1 ? row[0].color : .plain
@@ -97,7 +98,7 @@ struct TimelineTable {
             let timestamp = isFirstLine ? timeline.timestamp(row[0].time) : ""
             let episodes = isFirstLine ? Self.episodeLabel(of: row) : ""
             let bracketParts = isFirstLine ? brackets : brackets.map(\.continuation)
-            let states = [outageMarker] + timeline.members.map { cell(for: $0, in: phase) }
+            let states = [outageMarker] + timeline.members.map { cell(for: $0, in: clusterState) }
 
             var line = [TextSpan(timeColumn(timestamp), .muted)] + states
             line.append(TextSpan(TextPage.fitted(episodes, episodeWidth), .bold))
@@ -106,7 +107,7 @@ struct TimelineTable {
             page.line(line)
 
             usedGlyphs.formUnion(states.flatMap(\.text))
-            previousPhase = phase
+            previousState = clusterState
         }
     }
 
@@ -116,37 +117,39 @@ struct TimelineTable {
 
     // MARK: - The cluster's state
 
-    private func phase(at time: Int64) -> Phase? { timeline.phases.last { $0.start <= time }?.value }
+    private func clusterState(at time: Int64) -> ClusterState? {
+        timeline.clusterStates.last { $0.start <= time }?.value
+    }
 
     /// Returns the members' states once they've reacted to a row's notes, but before the next row.
-    private func settledPhase(after row: Row, nextTime: Int64) -> Phase {
+    private func settledState(after row: Row, nextTime: Int64) -> ClusterState {
         let time = row[row.count - 1].time
         let delay = row[0].color == .failure ? Self.failureSettlingTime : Self.settlingTime
         let settledTime = max(time, min(time + delay, nextTime - 1))
-        return phase(at: settledTime) ?? previousPhase
+        return clusterState(at: settledTime) ?? previousState
     }
 
     /// Decides whether a row gets a "!". An outage can start a little before its fault, with a message that was in
     /// flight, or after it, with the next heartbeat. Either way, the fault's row should be the first one marked.
-    private func showsOutage(_ row: Row, settledPhase: Phase, nextTime: Int64) -> Bool {
+    private func showsOutage(_ row: Row, settledState: ClusterState, nextTime: Int64) -> Bool {
         let time = row[row.count - 1].time
         let hasFailure = row.contains { $0.color == .failure }
-        guard hasFailure else { return settledPhase.isOutage && phase(at: time)?.isOutage == true }
+        guard hasFailure else { return settledState.isOutage && clusterState(at: time)?.isOutage == true }
 
         let deadline = min(nextTime, time + Self.outageDetectionTime)
-        return settledPhase.isOutage || timeline.outages.contains { time <= $0.start && $0.start < deadline }
+        return settledState.isOutage || timeline.outages.contains { time <= $0.start && $0.start < deadline }
     }
 
     /// Returns the glyphs for a member's role and faults, followed by its term if that has changed and fits.
-    private func cell(for member: MemberID, in phase: Phase) -> TextSpan {
-        let state = phase.members[member] ?? MemberState(.notStarted)
+    private func cell(for member: MemberID, in clusterState: ClusterState) -> TextSpan {
+        let state = clusterState.members[member] ?? MemberState(.notStarted)
         let style = state.bar?.style
         let roleGlyph = String(style?.glyph ?? " ")
         let roleColor = style?.terminalColor ?? .plain
 
-        let lacksQuorum = state.isUp && phase.isInMinority(member)
+        let lacksQuorum = state.isUp && clusterState.isInMinority(member)
         var text = lacksQuorum ? "(\(roleGlyph))" : " \(roleGlyph)"
-        if !lacksQuorum, !phase.lostLinks(of: member).isEmpty { text += "/" }
+        if !lacksQuorum, !clusterState.lostLinks(of: member).isEmpty { text += "/" }
         if let diskFault = state.disk {
             text += diskFault == .hangingDisk ? "#" : "~"
         } else if state.isInferred {
@@ -154,7 +157,7 @@ struct TimelineTable {
         }
         if let impairment = state.impairment { text += impairment.glyph }
 
-        let isNewTerm = state.term > .zero && state.term != previousPhase.members[member]?.term
+        let isNewTerm = state.term > .zero && state.term != previousState.members[member]?.term
         if isNewTerm, "\(text)\(state.term)".count <= cellWidth { text += "\(state.term)" }
         return TextSpan(TextPage.fitted(text, cellWidth), lacksQuorum ? .failure : roleColor)
     }

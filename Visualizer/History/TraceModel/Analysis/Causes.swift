@@ -98,7 +98,7 @@ extension CausalHistory {
     /// The latest of the causes that the event itself names.
     private func recordedCause(of effect: Int) -> Cause? {
         guard let sequence = record(at: effect).causes.max() else { return nil }
-        guard let cause = event(sequence, inLane: lane(of: effect)) else { return nil }
+        guard let cause = event(sequence, inBoot: boot(of: effect)) else { return nil }
         return Cause(event: cause, link: .recorded)
     }
 
@@ -117,7 +117,7 @@ extension CausalHistory {
     /// The commit of the entry that the state machine was working on at `event`. Nil for a read-only transaction, which
     /// has no entry and ends with a reply instead.
     private func commitCause(ofEntryBeingAppliedAt event: Int) -> Cause? {
-        let following = (event..<lanes[lane(of: event)].events.upperBound).prefix(SearchLimit.endOfOperation)
+        let following = (event..<boots[boot(of: event)].events.upperBound).prefix(SearchLimit.endOfOperation)
         let end = following.first { isAny(of: operationEndKinds, $0) }
         guard let entry = payload(EntryApplied.self, at: end) else { return nil }
         return commitCause(of: entry.index, before: event)

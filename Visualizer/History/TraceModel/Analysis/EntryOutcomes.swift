@@ -1,13 +1,14 @@
 // EntryOutcomes.swift: follows a write's log entry across the cluster, to find out whether it took effect.
 //
-// A `WritePath` describes a write as seen by the member that the client contacted, which isn't always the whole story:
+// A `WriteEvents` describes a write as seen by the member that the client contacted, which isn't always the whole
+// story:
 //
 //   - A follower forwards the write to the leader, and doesn't learn the entry's index until it applies it. To show
 //     how the entry was replicated, we have to find it in the leader's trace.
 //   - The contacted member may crash or be cut off before the outcome is settled. Then only the other members' traces
 //     show whether the entry was applied or replaced.
 //
-// Events are passed around as indexes into the history. A lane holds the events from one boot of one member.
+// Events are passed around as indexes into the history.
 //
 // READ NEXT  AppliedEntry.swift
 
@@ -27,26 +28,26 @@ extension CausalHistory {
 
     /// Follows a forwarded write on the leader, from appending its entry to applying it. Nil if the write wasn't
     /// forwarded, or if the traces don't show its entry or its leader.
-    package func leaderPath(of forwarded: WritePath) -> WritePath? {
+    package func leaderEvents(of forwarded: WriteEvents) -> WriteEvents? {
         guard forwarded.index == .zero else { return nil }
 
         // If any member applied the entry, that gives us its index and term.
         if let applied = payload(EntryApplied.self, at: applyEvent(of: forwarded)) {
             guard let appended = leaderAppendEvent(of: applied) else { return nil }
-            return path(ofEntry: applied.index, applied.term, appendedAt: appended, for: forwarded.request)
+            return writeEvents(ofEntry: applied.index, applied.term, appendedAt: appended, for: forwarded.request)
         }
 
         // Otherwise, follow the message that carried the write to the leader.
         guard let proposal = forwarded.proposed, let entry = entry(forwardedAt: proposal) else { return nil }
-        return path(ofEntry: entry.index, entry.term, appendedAt: entry.appended, for: forwarded.request)
+        return writeEvents(ofEntry: entry.index, entry.term, appendedAt: entry.appended, for: forwarded.request)
     }
 
     /// The event at which the leader of the entry's term appended it to its own log.
     private func leaderAppendEvent(of entry: EntryApplied) -> Int? {
-        let leaderLane = lanes.first { lane in
-            !lane.isInferred && lane.events.contains { provesLeadership($0, in: entry.term) }
+        let leaderBoot = boots.first { boot in
+            !boot.isInferred && boot.events.contains { provesLeadership($0, in: entry.term) }
         }
-        return leaderLane?.events.first { event in
+        return leaderBoot?.events.first { event in
             payload(EntriesAppended.self, at: event)?.term(at: entry.index) == entry.term
         }
     }
@@ -81,39 +82,39 @@ extension CausalHistory {
 
     /// Follows an entry on the leader that appended it. No client is involved here, so the append stands in for the
     /// request's arrival, and applying the entry stands in for the response.
-    func path(ofEntry index: LogIndex, _ term: Term, appendedAt appended: Int, for request: RequestReceived)
-        -> WritePath
+    func writeEvents(ofEntry index: LogIndex, _ term: Term, appendedAt appended: Int, for request: RequestReceived)
+        -> WriteEvents
     {
-        let start = WritePath(
-            lane: lane(of: appended), received: appended, request: request, proposed: appended, index: index,
+        let start = WriteEvents(
+            boot: boot(of: appended), received: appended, request: request, proposed: appended, index: index,
             term: term, appended: appended)
-        var builder = WritePathBuilder(start, requestNumber: .none)
-        for event in events(after: appended, limit: PathSearchLimit.diskWrite) {
-            if let content = requestPathEvent(at: event) { builder.process(content, at: event) }
-            if builder.path.applied != nil, builder.path.synced != nil { break }
+        var finder = WriteEventFinder(start, requestNumber: .none)
+        for event in events(after: appended, limit: RequestSearchLimit.diskWrite) {
+            if let content = requestEvent(at: event) { finder.process(content, at: event) }
+            if finder.found.applied != nil, finder.found.synced != nil { break }
         }
 
-        var path = builder.path
-        path.flushed = path.applied
-        findQuorum(&path)
-        return path
+        var write = finder.found
+        write.flushed = write.applied
+        findQuorum(&write)
+        return write
     }
 
     // MARK: - Whether the entry took effect
 
     /// Whether the entry was committed in the term that created it. Only then is `holders` the quorum that committed
     /// it.
-    package func isCommittedByItsLeader(_ path: WritePath) -> Bool {
-        payload(CommitAdvanced.self, at: path.committed)?.term == path.term
+    package func isCommittedByItsLeader(_ write: WriteEvents) -> Bool {
+        payload(CommitAdvanced.self, at: write.committed)?.term == write.term
     }
 
     /// A write's `entry-applied` event, preferably on the contacted member. Nil if no trace has one.
-    func applyEvent(of path: WritePath) -> Int? {
-        if let applied = path.applied { return applied }
-        guard path.proposed != nil else { return nil }
+    func applyEvent(of write: WriteEvents) -> Int? {
+        if let applied = write.applied { return applied }
+        guard write.proposed != nil else { return nil }
         return (0..<count).first { event in
             guard let entry = payload(EntryApplied.self, at: event) else { return false }
-            return path.isSameEntry(as: entry)
+            return write.isSameEntry(as: entry)
         }
     }
 
@@ -133,9 +134,9 @@ extension CausalHistory {
     // MARK: - Who had the entry on disk
 
     /// The members that the leader knew had its entry on disk, up to the time it stepped down.
-    func knownCopies(of path: WritePath) -> [MemberID] {
-        let stepDown = path.proposed.flatMap(roleChange(after:))
-        return membersKnownToStore(path, before: stepDown ?? .max)
+    func knownCopies(of write: WriteEvents) -> [MemberID] {
+        let stepDown = write.proposed.flatMap(roleChange(after:))
+        return membersKnownToStore(write, before: stepDown ?? .max)
     }
 
     /// The highest index that a member acknowledged in messages missing from its own trace, or zero. A killed member
@@ -146,12 +147,12 @@ extension CausalHistory {
     }
 
     /// Whether a follower acknowledged an entry before fsyncing it, which a correct member never does.
-    func repliesBeforeSync(_ follower: FollowerPath) -> Bool {
+    func repliesBeforeSync(_ follower: FollowerEvents) -> Bool {
         guard let issued = follower.issued, let reply = follower.acknowledged else { return false }
 
         // A reply that's held back for an fsync names the WAL write it's waiting for in `afterTicket`.
         let leftImmediately = payload(RaftMessageSent.self, at: reply)?.afterTicket == 0
-        guard leftImmediately, lane(of: reply) == lane(of: issued) else { return false }
+        guard leftImmediately, boot(of: reply) == boot(of: issued) else { return false }
         return !(issued..<max(issued, reply)).contains { isAny(of: fsyncEventKinds, $0) }
     }
 

@@ -10,7 +10,7 @@
 //
 // Events are indexes into the history, and `moments` holds their clock-corrected timestamps in nanoseconds.
 //
-// READ NEXT  WritePathBuilder.swift
+// READ NEXT  WriteEventFinder.swift
 
 import Identifiers
 import Trace
@@ -68,8 +68,8 @@ extension CausalHistory {
 
     /// Explains why a leader lost quorum. Nil unless faults cut it off from more than half of its peers.
     func causeOfQuorumLoss(at event: Int) -> Cause? {
-        let leader = lanes[lane(of: event)].member
-        let peers = Set(lanes.map(\.member)).subtracting([leader])
+        let leader = boots[boot(of: event)].member
+        let peers = Set(boots.map(\.member)).subtracting([leader])
         let isolating = faults(at: event).filter { fault in peers.contains { fault.separates(leader, from: $0) } }
         let unreachableCount = peers.count { peer in isolating.contains { $0.separates(leader, from: peer) } }
         guard 2 * unreachableCount > peers.count else { return nil }
@@ -113,7 +113,7 @@ extension CausalHistory {
     /// The fault that affected the member's disk `nanoseconds` before `event`. If the disk was both hanging and slow,
     /// the hang is the better explanation.
     func causeOfDiskDelay(endingAt event: Int, nanoseconds: Int64, link: Cause.Link) -> Cause? {
-        let member = lanes[lane(of: event)].member
+        let member = boots[boot(of: event)].member
         let active = faults.filter { $0.member == member && isActive($0, at: moments[event] &- nanoseconds) }
         let hang = active.last { $0.target == .hangingDisk }
         guard let fault = hang ?? active.last(where: { $0.target.isDisk }) else { return nil }

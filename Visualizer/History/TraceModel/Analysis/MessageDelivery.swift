@@ -14,7 +14,7 @@
 // If the sender exits first, the message is never sent. And if its disk hangs while the leader keeps retrying, it
 // merges the identical replies into one (Member/ConsensusHalf.swift). Neither case counts as a loss.
 //
-// Events are passed around as indexes into the history. A lane holds the events from one boot of one member.
+// Events are passed around as indexes into the history.
 //
 // SHOWN BY   ClaimTests
 // READ NEXT  Coverage.swift
@@ -103,13 +103,13 @@ extension CausalHistory {
             if isMerged { return .merged }
         }
 
-        let senderLane = lane(of: sendEvent)
-        let sender = lanes[senderLane]
+        let senderBoot = boot(of: sendEvent)
+        let sender = boots[senderBoot]
         guard let senderCoverage = coverage[sender.member], !sender.isInferred else { return .notRecorded }
 
         // If it's still waiting and the sender is still running, it may yet be sent.
         let departure = departure(of: sendEvent)
-        if departure == nil, !hasEnded(senderLane) { return .notRecorded }
+        if departure == nil, !hasEnded(senderBoot) { return .notRecorded }
 
         // It looks undelivered, but we need evidence. The sender's trace may show that it never reached a connection.
         let failure: DeliveryStatus = departure == nil ? .neverSent : .lost
@@ -132,10 +132,10 @@ extension CausalHistory {
 
     // MARK: - Process exits
 
-    /// Whether a lane's process is known to have exited, because it recorded that or the member has booted again.
-    func hasEnded(_ lane: Int) -> Bool {
-        if lane + 1 < lanes.count, lanes[lane + 1].member == lanes[lane].member { return true }
-        guard let lastEvent = lanes[lane].events.last else { return false }
+    /// Whether a boot's process is known to have exited, because it recorded that or the member has booted again.
+    func hasEnded(_ boot: Int) -> Bool {
+        if boot + 1 < boots.count, boots[boot + 1].member == boots[boot].member { return true }
+        guard let lastEvent = boots[boot].events.last else { return false }
         return isProcessExit(lastEvent)
     }
 
@@ -150,16 +150,16 @@ extension CausalHistory {
     /// Whether the trace shows which WAL writes were durable at `event`. If the start of the trace is missing, a
     /// message can appear to be waiting for a write that had already been fsynced.
     private func isDurabilityKnown(at event: Int) -> Bool {
-        let laneStart = lanes[lane(of: event)].events.lowerBound
-        let startsAtBoot = sequences[laneStart] == 1
-        return startsAtBoot || (laneStart..<event).contains { payload(WriteDurable.self, at: $0) != nil }
+        let bootStart = boots[boot(of: event)].events.lowerBound
+        let startsAtBoot = sequences[bootStart] == 1
+        return startsAtBoot || (bootStart..<event).contains { payload(WriteDurable.self, at: $0) != nil }
     }
 
     /// Whether the previous message that waited for an fsync is identical to this one, ticket included. Nil if a gap in
     /// the trace may hide that message.
     private func duplicatesWaitingMessage(_ sent: RaftMessageSent, at sendEvent: Int) -> Bool? {
-        let laneStart = lanes[lane(of: sendEvent)].events.lowerBound
-        for event in (laneStart..<sendEvent).reversed() {
+        let bootStart = boots[boot(of: sendEvent)].events.lowerBound
+        for event in (bootStart..<sendEvent).reversed() {
             let precedesGap = sequences[event] &+ 1 != sequences[event + 1]
             if precedesGap { return nil }
             if let previous = payload(RaftMessageSent.self, at: event), previous.afterTicket > 0 {
@@ -181,14 +181,14 @@ extension CausalHistory {
     private func wasDroppedBySender(_ sendEvent: Int, readyAt departure: Int, _ senderCoverage: Coverage) -> Bool {
         // A member writes out its messages in order, at the end of each turn of its event loop. So if it wrote a later
         // message, it skipped this one. That doesn't hold for snapshots, which use a separate connection.
-        let lane = lane(of: sendEvent)
+        let boot = boot(of: sendEvent)
         let turnDeadline = moments[departure] &+ Coverage.maxTurnDuration
-        for later in (departure + 1)..<lanes[lane].events.upperBound {
+        for later in (departure + 1)..<boots[boot].events.upperBound {
             let followsGap = sequences[later] != sequences[later - 1] &+ 1
             if followsGap || moments[later] > turnDeadline { break }
 
             guard let transmission = payload(RaftMessageTransmitted.self, at: later) else { continue }
-            guard let transmittedSend = event(transmission.sent, inLane: lane) else { continue }
+            guard let transmittedSend = event(transmission.sent, inBoot: boot) else { continue }
             if transmittedSend > departure, content(sendEvent)?.type != .snap { return true }
         }
 
@@ -199,9 +199,9 @@ extension CausalHistory {
     /// Whether an unwritten message could be an append that's still waiting for a congested connection (Peer.swift).
     private func mayBeWaitingForConnection(_ sendEvent: Int) -> Bool {
         guard let append = content(sendEvent), append.type == .app else { return false }
-        let lane = lane(of: sendEvent)
+        let boot = boot(of: sendEvent)
         var wasOvertaken = false
-        for later in (sendEvent + 1)..<lanes[lane].events.upperBound {
+        for later in (sendEvent + 1)..<boots[boot].events.upperBound {
             // A gap in the trace could hide what became of it. The end of its term discards it.
             if sequences[later] != sequences[later - 1] &+ 1 { return true }
             if let change = payload(RoleChanged.self, at: later), change.term > append.term { return false }
@@ -218,6 +218,6 @@ extension CausalHistory {
             default: break
             }
         }
-        return !hasEnded(lane)
+        return !hasEnded(boot)
     }
 }

@@ -1,22 +1,22 @@
 // ReadIndexMessages.swift: finds the messages that the members exchanged to serve one linearizable read.
 //
 // Before a member can serve the read, it needs a read index: the point in the log that it must have applied
-// (ReadPath.swift). On a follower, that takes up to four steps. A leader only needs the second.
+// (ReadEvents.swift). On a follower, that takes up to four steps. A leader only needs the second.
 //
 //     1  follower  -> leader       The follower requests a read index, possibly more than once.
 //     2  leader   <-> followers    A numbered round of heartbeats confirms that the leader is still in charge.
 //     3  leader    -> follower     The leader responds with the read index.
 //     4  leader    -> follower     Appends deliver any entries that the follower is missing.
 //
-// None of these messages names the read, so we identify them by where they fall between the read's other steps. Events
-// are passed around as indexes into the history, and a lane holds the events from one boot of one member.
+// None of these messages names the read, so we identify them by where they fall between the read's other events. Events
+// are passed around as indexes into the history.
 //
 // READ NEXT  EntryOutcomes.swift
 
 import Identifiers
 import Trace
 
-/// A follower that's far behind may need many appends to catch up. A path only lists the last few.
+/// A follower that's far behind may need many appends to catch up. We only list the last few.
 private let maxCatchUpAppends = 3
 
 /// The events of a follower's attempts to get a read index (steps 1 and 3).
@@ -28,31 +28,31 @@ private struct ReadIndexExchange {
 }
 
 extension CausalHistory {
-    /// Fills in a read's messages and heartbeat round. The steps on the contacted member must already be in `path`.
-    func findReadIndexMessages(_ path: inout ReadPath) {
-        guard let requested = path.requested ?? path.queued else { return }
+    /// Fills in a read's messages and heartbeat round. The events on the contacted member must already be in `read`.
+    func findReadIndexMessages(_ read: inout ReadEvents) {
+        guard let requested = read.requested ?? read.queued else { return }
 
         // If the member didn't ask anyone else for a read index, any heartbeat round must be its own.
-        let exchange = readIndexExchange(of: path, from: requested)
+        let exchange = readIndexExchange(of: read, from: requested)
         if !exchange.requestsSent.isEmpty {
-            addExchange(exchange, to: &path)
-        } else if let indexKnown = path.indexKnown {
-            findLastConfirmedRound(in: requested..<max(requested, indexKnown), &path)
+            addExchange(exchange, to: &read)
+        } else if let indexKnown = read.indexKnown {
+            findLastConfirmedRound(in: requested..<max(requested, indexKnown), &read)
         } else {
-            findNextRound(from: requested, &path)
+            findNextRound(from: requested, &read)
         }
 
-        addHeartbeats(to: &path)
-        addCatchUpAppends(to: &path)
-        addDeliveryStatuses(to: &path)
+        addHeartbeats(to: &read)
+        addCatchUpAppends(to: &read)
+        addDeliveryStatuses(to: &read)
     }
 
     // MARK: - Asking the leader
 
     /// Collects the read index requests and responses that the member recorded while the read was waiting.
-    private func readIndexExchange(of path: ReadPath, from requested: Int) -> ReadIndexExchange {
-        let answered = path.rejected ?? path.flushed
-        let waitEnd = path.indexKnown ?? answered ?? lanes[path.lane].events.upperBound
+    private func readIndexExchange(of read: ReadEvents, from requested: Int) -> ReadIndexExchange {
+        let answered = read.rejected ?? read.flushed
+        let waitEnd = read.indexKnown ?? answered ?? boots[read.boot].events.upperBound
 
         var exchange = ReadIndexExchange()
         for event in requested..<max(requested, waitEnd) {
@@ -75,22 +75,22 @@ extension CausalHistory {
     }
 
     /// Adds a follower's requests and the response, and finds the heartbeat round that the leader ran for them.
-    private func addExchange(_ exchange: ReadIndexExchange, to path: inout ReadPath) {
-        path.messages += exchange.requestsSent
+    private func addExchange(_ exchange: ReadIndexExchange, to read: inout ReadEvents) {
+        read.messages += exchange.requestsSent
         let arrivals = exchange.requestsReceived
 
         // Even if no response came, the leader may have started a round. Prefer a request that did reach a leader.
-        guard path.indexKnown != nil, let responseReceived = exchange.lastResponseReceived else {
+        guard read.indexKnown != nil, let responseReceived = exchange.lastResponseReceived else {
             let arrivalAtLeader = arrivals.first { roles(after: $0)[member(at: $0)]?.role == .leader }
-            if let arrival = arrivalAtLeader ?? arrivals.last { findNextRound(from: arrival, &path) }
+            if let arrival = arrivalAtLeader ?? arrivals.last { findNextRound(from: arrival, &read) }
             return
         }
 
         // The round lies between the leader receiving a request and sending the response.
-        path.messages.append(sendEventIfRecorded(for: responseReceived))
+        read.messages.append(sendEventIfRecorded(for: responseReceived))
         guard let responseSent = partner(of: responseReceived) else { return }
-        let firstArrival = arrivals.first { lane(of: $0) == lane(of: responseSent) && $0 < responseSent }
-        if let firstArrival { findLastConfirmedRound(in: firstArrival..<responseSent, &path) }
+        let firstArrival = arrivals.first { boot(of: $0) == boot(of: responseSent) && $0 < responseSent }
+        if let firstArrival { findLastConfirmedRound(in: firstArrival..<responseSent, &read) }
     }
 
     /// A received message's send event, falling back to the receive event itself.
@@ -99,26 +99,26 @@ extension CausalHistory {
     // MARK: - The heartbeat round
 
     /// Searches backward for the last round that the leader confirmed, and then for that round's start.
-    private func findLastConfirmedRound(in leaderEvents: Range<Int>, _ path: inout ReadPath) {
+    private func findLastConfirmedRound(in leaderEvents: Range<Int>, _ read: inout ReadEvents) {
         for event in leaderEvents.reversed() {
-            if let confirmed = payload(ReadRoundConfirmed.self, at: event), path.roundConfirmed == nil {
-                path.roundConfirmed = event
-                path.round = confirmed.round
-            } else if let started = payload(ReadRoundStarted.self, at: event), started.round == path.round {
-                path.roundStarted = event
+            if let confirmed = payload(ReadRoundConfirmed.self, at: event), read.roundConfirmed == nil {
+                read.roundConfirmed = event
+                read.round = confirmed.round
+            } else if let started = payload(ReadRoundStarted.self, at: event), started.round == read.round {
+                read.roundStarted = event
                 return
             }
         }
     }
 
     /// Searches forward for the next round that the leader started, and then for its confirmation, if there is one.
-    private func findNextRound(from leaderEvent: Int, _ path: inout ReadPath) {
-        for event in leaderEvent..<lanes[lane(of: leaderEvent)].events.upperBound {
-            if let started = payload(ReadRoundStarted.self, at: event), path.roundStarted == nil {
-                path.roundStarted = event
-                path.round = started.round
-            } else if payload(ReadRoundConfirmed.self, at: event)?.round == path.round, path.roundStarted != nil {
-                path.roundConfirmed = event
+    private func findNextRound(from leaderEvent: Int, _ read: inout ReadEvents) {
+        for event in leaderEvent..<boots[boot(of: leaderEvent)].events.upperBound {
+            if let started = payload(ReadRoundStarted.self, at: event), read.roundStarted == nil {
+                read.roundStarted = event
+                read.round = started.round
+            } else if payload(ReadRoundConfirmed.self, at: event)?.round == read.round, read.roundStarted != nil {
+                read.roundConfirmed = event
                 return
             }
         }
@@ -126,23 +126,23 @@ extension CausalHistory {
 
     /// Adds the round's heartbeats and their replies. We search the leader's trace, which has both even if a
     /// follower's trace ends too early.
-    private func addHeartbeats(to path: inout ReadPath) {
-        guard let roundStart = path.roundStarted else { return }
-        let searchEnd = min(roundStart + PathSearchLimit.roundTrip, lanes[lane(of: roundStart)].events.upperBound)
+    private func addHeartbeats(to read: inout ReadEvents) {
+        guard let roundStart = read.roundStarted else { return }
+        let searchEnd = min(roundStart + RequestSearchLimit.roundTrip, boots[boot(of: roundStart)].events.upperBound)
 
         // Stop once the leader is done with the read. If it responded to a follower, that's the last message so far.
-        let stopEvents = [path.indexKnown, path.rejected, path.messages.last]
-        let confirmation = path.roundConfirmed ?? .max
+        let stopEvents = [read.indexKnown, read.rejected, read.messages.last]
+        let confirmation = read.roundConfirmed ?? .max
         for event in roundStart..<searchEnd {
             if stopEvents.contains(event) { break }
             if let sent = payload(RaftMessageSent.self, at: event)?.message {
-                guard sent.type == .heartbeat, sent.round == path.round else { continue }
-                path.messages.append(event)
-                if let reply = undeliveredReply(toHeartbeat: event, round: path.round) { path.messages.append(reply) }
+                guard sent.type == .heartbeat, sent.round == read.round else { continue }
+                read.messages.append(event)
+                if let reply = undeliveredReply(toHeartbeat: event, round: read.round) { read.messages.append(reply) }
             } else if let reply = payload(RaftMessageReceived.self, at: event)?.message {
-                guard reply.type == .heartbeatResp, reply.round == path.round else { continue }
-                path.messages.append(sendEventIfRecorded(for: event))
-                if event < confirmation { path.confirming.append(reply.from) }
+                guard reply.type == .heartbeatResp, reply.round == read.round else { continue }
+                read.messages.append(sendEventIfRecorded(for: event))
+                if event < confirmation { read.confirming.append(reply.from) }
             }
         }
     }
@@ -150,7 +150,7 @@ extension CausalHistory {
     /// The send event of a follower's reply to a heartbeat, if the leader has no record of receiving it.
     private func undeliveredReply(toHeartbeat heartbeat: Int, round: UInt64) -> Int? {
         guard let received = receiveEvent(ofMessageSentAt: heartbeat) else { return nil }
-        let searchEnd = min(received + PathSearchLimit.immediateReply, lanes[lane(of: received)].events.upperBound)
+        let searchEnd = min(received + RequestSearchLimit.immediateReply, boots[boot(of: received)].events.upperBound)
         let reply = (received..<searchEnd).first { event in
             let sent = payload(RaftMessageSent.self, at: event)?.message
             return sent?.type == .heartbeatResp && sent?.round == round
@@ -159,37 +159,37 @@ extension CausalHistory {
         return reply
     }
 
-    // MARK: - Completing the path
+    // MARK: - Catching up
 
     /// Adds the appends that delivered entries the read had to wait for: those after the member's applied index, up to
     /// the read index.
-    private func addCatchUpAppends(to path: inout ReadPath) {
-        guard let indexKnown = path.indexKnown, let caughtUp = path.caughtUp else { return }
-        guard let read = payload(ReadIndexKnown.self, at: indexKnown) else { return }
+    private func addCatchUpAppends(to read: inout ReadEvents) {
+        guard let indexKnown = read.indexKnown, let caughtUp = read.caughtUp else { return }
+        guard let known = payload(ReadIndexKnown.self, at: indexKnown) else { return }
 
-        let waitStart = min(path.requested ?? indexKnown, caughtUp)
+        let waitStart = min(read.requested ?? indexKnown, caughtUp)
         let appends = (waitStart..<caughtUp).filter { event in
             guard let append = payload(RaftMessageReceived.self, at: event)?.message, append.type == .app else {
                 return false
             }
             let lastIndex = append.index.rawValue &+ UInt64(clamping: append.entries)
-            return append.entries > 0 && lastIndex > read.applied.rawValue && append.index < read.index
+            return append.entries > 0 && lastIndex > known.applied.rawValue && append.index < known.index
         }
-        path.messages += appends.suffix(maxCatchUpAppends).map { sendEventIfRecorded(for: $0) }
+        read.messages += appends.suffix(maxCatchUpAppends).map { sendEventIfRecorded(for: $0) }
     }
 
-    private func addDeliveryStatuses(to path: inout ReadPath) {
-        for event in path.messages {
+    private func addDeliveryStatuses(to read: inout ReadEvents) {
+        for event in read.messages {
             guard let sent = payload(RaftMessageSent.self, at: event)?.message else { continue }
 
             // A reply in the leader's trace can prove that a heartbeat arrived when the follower's trace doesn't.
-            let reply = path.messages.first { candidate in
-                guard sent.type == .heartbeat, lane(of: candidate) == lane(of: event) else { return false }
+            let reply = read.messages.first { candidate in
+                guard sent.type == .heartbeat, boot(of: candidate) == boot(of: event) else { return false }
                 guard let message = content(candidate) else { return false }
                 return message.type == .heartbeatResp && message.from == sent.to
             }
-            path.deliveries[event] = deliveryStatus(
-                of: event, repliedAt: reply, since: path.roundStarted ?? event,
+            read.deliveries[event] = deliveryStatus(
+                of: event, repliedAt: reply, since: read.roundStarted ?? event,
                 isEquivalent: { $0.type == .heartbeat && $0.round == sent.round })
         }
     }

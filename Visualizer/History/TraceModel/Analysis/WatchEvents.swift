@@ -38,10 +38,10 @@ extension CausalHistory {
     /// Maps each event about a watcher to the event that created that watcher.
     func findWatchers() -> [Int: Int] {
         var creationByEvent: [Int: Int] = [:]
-        for lane in lanes {
-            // Watcher IDs only have meaning within a lane, that is, one boot of one member.
+        for boot in boots {
+            // Watcher IDs only have meaning within one boot of one member.
             var creationByWatcher: [WatcherIdentity: Int] = [:]
-            for event in lane.events where isAny(of: watcherEventKinds, event) {
+            for event in boot.events where isAny(of: watcherEventKinds, event) {
                 let content = record(at: event).event
                 guard let watcher = content.watcherIdentity else { continue }
                 if case .watcherCreated = content { creationByWatcher[watcher] = event }

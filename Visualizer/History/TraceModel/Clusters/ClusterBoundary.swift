@@ -119,7 +119,7 @@ struct ClusterBoundaries {
         let first = definingLife(of: index)
         var cluster = RunCluster(
             number: index + 1, start: first.start, names: Set(lives.map(\.name)).sorted(), firstName: first.name,
-            startTime: period(of: index).lowerBound, boots: Set(lanes(of: index).map { history.lanes[$0].origin }))
+            startTime: period(of: index).lowerBound, boots: Set(boots(of: index).map { history.boots[$0].origin }))
 
         cluster.founderNames = Set(lives.filter { $0.start == first.start }.map(\.name)).sorted()
 
@@ -143,9 +143,10 @@ struct ClusterBoundaries {
 
     private func lives(of cluster: Int) -> [MemberLife] { groups[cluster].map { grouping.lives[$0] } }
 
-    private func lanes(of cluster: Int) -> [Int] { lives(of: cluster).flatMap(\.lanes) }
+    private func boots(of cluster: Int) -> [Int] { lives(of: cluster).flatMap(\.boots) }
 
-    /// The life whose start says what kind of cluster this is. An empty member may have started before the restored ones.
+    /// The life whose start says what kind of cluster this is. An empty member may have started before the restored
+    /// ones.
     private func definingLife(of cluster: Int) -> MemberLife {
         let lives = lives(of: cluster)
         return lives.first { $0.start == .restored } ?? lives[0]
@@ -155,7 +156,7 @@ struct ClusterBoundaries {
 
     /// The wall-clock times of a cluster's first and last events.
     private func period(of cluster: Int) -> ClosedRange<Int64> {
-        let periods = lanes(of: cluster).map(history.wallTimes)
+        let periods = boots(of: cluster).map(history.wallTimes)
         return (periods.map(\.lowerBound).min() ?? 0)...(periods.map(\.upperBound).max() ?? 0)
     }
 
@@ -163,8 +164,8 @@ struct ClusterBoundaries {
 
     private func ranAtOnce(_ earlier: Int, _ later: Int) -> Bool {
         if hadContact(earlier, later) { return true }
-        let laterPeriods = lanes(of: later).map(history.wallTimes)
-        return lanes(of: earlier).map(history.wallTimes).contains { period in
+        let laterPeriods = boots(of: later).map(history.wallTimes)
+        return boots(of: earlier).map(history.wallTimes).contains { period in
             laterPeriods.contains { other in
                 let overlap = min(period.upperBound, other.upperBound) &- max(period.lowerBound, other.lowerBound)
                 return overlap > RunCluster.timeTolerance
@@ -196,8 +197,8 @@ struct ClusterBoundaries {
 
     /// Whether one of a cluster's processes ran from before a period until after it, however short that was.
     private func ranAcross(_ period: ClosedRange<Int64>, _ cluster: Int) -> Bool {
-        lanes(of: cluster).map(history.wallTimes).contains { lane in
-            lane.lowerBound < period.lowerBound && lane.upperBound > period.upperBound
+        boots(of: cluster).map(history.wallTimes).contains { boot in
+            boot.lowerBound < period.lowerBound && boot.upperBound > period.upperBound
         }
     }
 
@@ -205,8 +206,8 @@ struct ClusterBoundaries {
     /// the old process is gone. The exception is another lone member with a new ID, which is what a drill looks like.
     private func mayRunUnseen(_ cluster: Int) -> Bool {
         lives(of: cluster).contains { life in
-            let lastLane = life.lanes[life.lanes.count - 1]
-            guard history.wasAlone(life), history.exitEvent(ofLane: lastLane) == nil, !history.isComplete else {
+            let lastBoot = life.boots[life.boots.count - 1]
+            guard history.wasAlone(life), history.exitEvent(ofBoot: lastBoot) == nil, !history.isComplete else {
                 return false
             }
             let laterLives = groups.indices.dropFirst(cluster + 1).flatMap(lives)
@@ -219,13 +220,13 @@ struct ClusterBoundaries {
     private func isAbandoned(_ later: Int, for earlier: Int) -> Bool {
         if !hadLeader(later) { return outlivedStart(of: later, earlier) }
         let end = period(of: later).upperBound
-        let isShutDown = lives(of: later).allSatisfy { history.exitEvent(ofLane: $0.lanes[$0.lanes.count - 1]) != nil }
+        let isShutDown = lives(of: later).allSatisfy { history.exitEvent(ofBoot: $0.boots[$0.boots.count - 1]) != nil }
         let isOutlived = period(of: earlier).upperBound &- end > RunCluster.endTolerance
         let ledAfterward = lives(of: earlier).contains { history.hadLeader($0, after: end) }
         if isShutDown, isOutlived, ledAfterward { return true }
 
         let returned = lives(of: earlier).filter {
-            $0.lanes.contains { history.wallTimes(ofLane: $0).lowerBound > end }
+            $0.boots.contains { history.wallTimes(ofBoot: $0).lowerBound > end }
         }
         return Set(returned.map(\.name)).isSuperset(of: lives(of: later).map(\.name))
     }
@@ -295,9 +296,9 @@ struct ClusterBoundaries {
 
     /// The revisions of a cluster's acknowledged writes that were only summarized, because the traces are long.
     private func loadRevisions(of cluster: Int) -> [Revision] {
-        lanes(of: cluster).flatMap { lane in
-            let period = history.wallTimes(ofLane: lane)
-            let requests = bulkRequests[history.lanes[lane].member] ?? []
+        boots(of: cluster).flatMap { boot in
+            let period = history.wallTimes(ofBoot: boot)
+            let requests = bulkRequests[history.boots[boot].member] ?? []
             return requests.filter { period.contains($0.start) }.compactMap(\.value.revision)
         }
     }

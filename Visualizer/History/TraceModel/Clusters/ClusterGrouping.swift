@@ -113,7 +113,7 @@ struct ClusterGrouping {
 
     /// Whether a group consists of empty members that had no leader yet when a later life began.
     private func isWaiting(_ earlier: Int, for later: Int) -> Bool {
-        let startTime = history.wallTimes(ofLane: lives[later].lanes[0]).lowerBound
+        let startTime = history.wallTimes(ofBoot: lives[later].boots[0]).lowerBound
         let signsOfLeader = group(of: earlier).compactMap { history.firstSignOfLeader(in: lives[$0]) }
         return lives[earlier].start == .founded
             && signsOfLeader.allSatisfy { history.time(of: $0)?.wall ?? 0 > startTime }
@@ -123,9 +123,9 @@ struct ClusterGrouping {
     /// restored or forced, and traced ones joined it.
     private func contradicts(_ later: Int, _ earlier: Int) -> Bool {
         func appliedEntries(of first: Int) -> [EntryApplied] {
-            let lanes = group(of: first).flatMap { lives[$0].lanes }
-            let events = lanes.flatMap {
-                history.events(of: EventKinds(EntryApplied.kind), in: history.lanes[$0].events)
+            let boots = group(of: first).flatMap { lives[$0].boots }
+            let events = boots.flatMap {
+                history.events(of: EventKinds(EntryApplied.kind), in: history.boots[$0].events)
             }
             return events.compactMap { history.payload(EntryApplied.self, at: $0) }
         }
@@ -139,7 +139,7 @@ struct ClusterGrouping {
     }
 
     private func firstRevision(of life: Int) -> Revision? {
-        history.firstPayload(StoreRestored.self, inLane: lives[life].lanes[0])?.revision
+        history.firstPayload(StoreRestored.self, inBoot: lives[life].boots[0])?.revision
     }
 
     // MARK: - Contacts
@@ -149,7 +149,7 @@ struct ClusterGrouping {
     private func findContacts(in records: borrowing CollectedRecords) -> [Contact] {
         var livesByOrigin: [TraceOrigin: Int] = [:]
         for (index, life) in lives.enumerated() {
-            for lane in life.lanes { livesByOrigin[history.lanes[lane].origin] = index }
+            for boot in life.boots { livesByOrigin[history.boots[boot].origin] = index }
         }
 
         var firstUsers: [ConnectionID: Int] = [:]

@@ -72,8 +72,8 @@ extension CausalHistory {
 
     /// Nil if the trace of the life's first boot doesn't say.
     func inheritance(of life: MemberLife) -> Inheritance? {
-        guard let store = firstPayload(StoreRestored.self, inLane: life.lanes[0]),
-            let log = firstPayload(RaftStarted.self, inLane: life.lanes[0])
+        guard let store = firstPayload(StoreRestored.self, inBoot: life.boots[0]),
+            let log = firstPayload(RaftStarted.self, inBoot: life.boots[0])
         else { return nil }
         return Inheritance(store: store, log: log)
     }
@@ -83,11 +83,11 @@ extension CausalHistory {
     func writes(
         ofCluster number: Int, lives: [MemberLife], loadRevisions: [Revision], missingFrom inheritance: Inheritance
     ) -> (lost: LostWrites, lastKept: Revision) {
-        let laneIndexes = lives.flatMap(\.lanes)
+        let bootIndexes = lives.flatMap(\.boots)
         var lost = LostWrites()
         var kept: Set<Revision> = []
         var missing: Set<Revision> = []
-        for entry in laneIndexes.flatMap(entriesWithChanges) {
+        for entry in bootIndexes.flatMap(entriesWithChanges) {
             if inheritance.includes(entry) { kept.insert(entry.revision) } else { missing.insert(entry.revision) }
         }
 
@@ -99,7 +99,7 @@ extension CausalHistory {
         }
 
         // A transaction can change several keys, but it's one write with one revision.
-        let writes = laneIndexes.flatMap { acknowledgedWrites(in: lanes[$0]) }
+        let writes = bootIndexes.flatMap { acknowledgedWrites(in: boots[$0]) }
         var acknowledged = Set(writes.map(\.entry).filter { !inheritance.includes($0) }.map(\.revision))
         if !inheritance.hasWrites { acknowledged.formUnion(loadRevisions.filter { $0 > inheritance.revision }) }
         if let highest = acknowledged.max() {
@@ -119,18 +119,18 @@ extension CausalHistory {
     func highestRevision(of lives: [MemberLife]) -> Revision? {
         var revisions: [Revision] = []
         for life in lives {
-            revisions += life.lanes.compactMap { lastPayload(RevisionWritten.self, inLane: $0)?.main }
-            let restarts = life.lanes.dropFirst().compactMap { firstPayload(StoreRestored.self, inLane: $0)?.revision }
+            revisions += life.boots.compactMap { lastPayload(RevisionWritten.self, inBoot: $0)?.main }
+            let restarts = life.boots.dropFirst().compactMap { firstPayload(StoreRestored.self, inBoot: $0)?.revision }
             revisions += restarts.filter { $0 > inheritance(of: life)?.store.revision ?? .zero }
         }
         return revisions.max()
     }
 
     /// The applied entries that created a revision. An entry's changes are traced just before the entry itself.
-    private func entriesWithChanges(inLane lane: Int) -> [EntryApplied] {
+    private func entriesWithChanges(inBoot boot: Int) -> [EntryApplied] {
         var entries: [EntryApplied] = []
         var lastChange: Revision?
-        for event in events(of: Self.changeKinds, in: lanes[lane].events) {
+        for event in events(of: Self.changeKinds, in: boots[boot].events) {
             if let entry = payload(EntryApplied.self, at: event), entry.revision == lastChange { entries.append(entry) }
             lastChange = payload(RevisionWritten.self, at: event)?.main
         }
@@ -141,23 +141,23 @@ extension CausalHistory {
     private func isEndTraced(of lives: [MemberLife]) -> Bool {
         if isExcerpt, !isComplete { return false }
         let members = Set(lives.map(\.member))
-        let laneIndexes = lives.flatMap(\.lanes)
-        let lastChangeTime = laneIndexes.compactMap { lastChange(inLane: $0).flatMap(time)?.wall }.max() ?? .min
+        let bootIndexes = lives.flatMap(\.boots)
+        let lastChangeTime = bootIndexes.compactMap { lastChange(inBoot: $0).flatMap(time)?.wall }.max() ?? .min
 
         // Only the boots that were running by then matter. All their peers must have a trace, and none of them may have
         // been killed so soon after a write that it could have lost the next one.
-        for lane in laneIndexes where wallTimes(ofLane: lane).upperBound >= lastChangeTime {
-            guard let configuration = lastConfiguration(inLane: lane),
+        for boot in bootIndexes where wallTimes(ofBoot: boot).upperBound >= lastChangeTime {
+            guard let configuration = lastConfiguration(inBoot: boot),
                 members.isSuperset(of: configuration.voters + configuration.learners)
             else { return false }
 
-            let quietTime = elapsed(from: lastChange(inLane: lane), to: lanes[lane].events.last) ?? .max
-            if unfinishedLanes.contains(lane), quietTime < RunCluster.timeTolerance { return false }
+            let quietTime = elapsed(from: lastChange(inBoot: boot), to: boots[boot].events.last) ?? .max
+            if unfinishedBoots.contains(boot), quietTime < RunCluster.timeTolerance { return false }
         }
         return true
     }
 
-    private func lastChange(inLane lane: Int) -> Int? {
-        lanes[lane].events.last { kinds[$0] == RevisionWritten.kind.number }
+    private func lastChange(inBoot boot: Int) -> Int? {
+        boots[boot].events.last { kinds[$0] == RevisionWritten.kind.number }
     }
 }

@@ -27,8 +27,8 @@ struct MemberLife {
     /// How the first boot started. It's `restarted` if the traces begin in the middle of this life, and `unknown` if
     /// they don't say why the member's data changed.
     let start: TraceStart
-    /// Indexes into the history's lanes, oldest first.
-    fileprivate(set) var lanes: [Int]
+    /// Indexes into the history's boots, oldest first.
+    fileprivate(set) var boots: [Int]
 }
 
 extension CausalHistory {
@@ -38,35 +38,35 @@ extension CausalHistory {
     /// The lives of all members, in the order in which they began.
     func findLives() -> [MemberLife] {
         var lives: [MemberLife] = []
-        for (laneIndex, lane) in lanes.enumerated() {
-            let started = payload(MemberStarted.self, at: lane.events.first) ?? MemberStarted()
-            let candidates = lives.indices.filter { lives[$0].mayContinue(lane.member, started) }
-            let previous = lifeResumed(by: laneIndex, started, among: candidates, in: lives)
+        for (bootIndex, boot) in boots.enumerated() {
+            let started = payload(MemberStarted.self, at: boot.events.first) ?? MemberStarted()
+            let candidates = lives.indices.filter { lives[$0].mayContinue(boot.member, started) }
+            let previous = lifeResumed(by: bootIndex, started, among: candidates, in: lives)
 
             // A boot that ought to be a restart begins a new life if there's none that it can have resumed.
             var start = started.start
             if start == .restarted || start == .unknown { start = candidates.isEmpty ? .restarted : .unknown }
             if let previous {
-                lives[previous].lanes.append(laneIndex)
+                lives[previous].boots.append(bootIndex)
             } else {
                 lives.append(
                     MemberLife(
-                        member: lane.member, name: started.name, clusterID: started.cluster, start: start,
-                        lanes: [laneIndex]))
+                        member: boot.member, name: started.name, clusterID: started.cluster, start: start,
+                        boots: [bootIndex]))
             }
         }
         return lives.sorted { startOrder(of: $0) < startOrder(of: $1) }
     }
 
     private func startOrder(of life: MemberLife) -> (Int64, BootEpoch, MemberID) {
-        (wallTimes(ofLane: life.lanes[0]).lowerBound, lanes[life.lanes[0]].epoch, life.member)
+        (wallTimes(ofBoot: life.boots[0]).lowerBound, boots[life.boots[0]].epoch, life.member)
     }
 
     // MARK: - Recognizing a restart
 
     /// Returns the life that a boot continues, or nil if it isn't a restart. That's normally the member's latest life,
     /// but an operator may also give up on a restore and go back to the old directory.
-    private func lifeResumed(by lane: Int, _ started: MemberStarted, among candidates: [Int], in lives: [MemberLife])
+    private func lifeResumed(by boot: Int, _ started: MemberStarted, among candidates: [Int], in lives: [MemberLife])
         -> Int?
     {
         // Servers that were restored with the default flags all have the same ID, so only their names tell them apart.
@@ -77,7 +77,7 @@ extension CausalHistory {
         case .founded, .joined, .restored: return nil
         case .forced:
             // Leaving the flag on changes nothing for a member that's already alone.
-            guard let latest = namesakes.last, wasAlone(lives[latest]), fits(lane, after: lives[latest]) else {
+            guard let latest = namesakes.last, wasAlone(lives[latest]), fits(boot, after: lives[latest]) else {
                 return nil
             }
             return latest
@@ -88,17 +88,17 @@ extension CausalHistory {
             // The data can fit several lives, especially short ones. We prefer those that got as far as this data, and
             // among them the one in the same directory. Neither is required, because a crash can lose the end of a
             // trace, and an operator can copy a directory.
-            let fitting = likeliest.filter { fits(lane, after: lives[$0]) }
-            let advanced = fitting.filter { accountsForRevision(of: lane, lives[$0]) }
+            let fitting = likeliest.filter { fits(boot, after: lives[$0]) }
+            let advanced = fitting.filter { accountsForRevision(of: boot, lives[$0]) }
             return advanced.last { lastInode(of: lives[$0]) == started.inode } ?? advanced.last ?? fitting.last
         case .unknown:
-            return likeliest.last { fits(lane, after: lives[$0]) && !looksForced(lane, since: lives[$0]) }
+            return likeliest.last { fits(boot, after: lives[$0]) && !looksForced(boot, since: lives[$0]) }
         }
     }
 
     /// Whether a boot's data can be what the member had at the end of a life. We assume so if the traces don't say.
-    private func fits(_ lane: Int, after life: MemberLife) -> Bool {
-        guard let log = firstPayload(RaftStarted.self, inLane: lane), let applied = lastAppliedEntry(of: life) else {
+    private func fits(_ boot: Int, after life: MemberLife) -> Bool {
+        guard let log = firstPayload(RaftStarted.self, inBoot: boot), let applied = lastAppliedEntry(of: life) else {
             return true
         }
 
@@ -107,26 +107,26 @@ extension CausalHistory {
 
         // A restored log starts with a snapshot of term 1 (StartKinds.swift). No log gains such a snapshot later on, or
         // loses it again.
-        let lastLane = life.lanes[life.lanes.count - 1]
-        if let oldLog = firstPayload(RaftStarted.self, inLane: lastLane) {
+        let lastBoot = life.boots[life.boots.count - 1]
+        if let oldLog = firstPayload(RaftStarted.self, inBoot: lastBoot) {
             if oldLog.baseTerm.rawValue == 1, log.first < oldLog.first { return false }
             if log.baseTerm.rawValue == 1, log.first > oldLog.first, applied.term > log.baseTerm { return false }
         }
 
         // After a crash the database may lag behind, but a graceful stop saves everything.
-        guard let exit = exitEvent(ofLane: lastLane), isGracefulStop(exit) else { return true }
-        return firstPayload(StoreRestored.self, inLane: lane)?.revision ?? applied.revision >= applied.revision
+        guard let exit = exitEvent(ofBoot: lastBoot), isGracefulStop(exit) else { return true }
+        return firstPayload(StoreRestored.self, inBoot: boot)?.revision ?? applied.revision >= applied.revision
     }
 
     /// Whether a life reached the revision that a boot found in its database.
-    private func accountsForRevision(of lane: Int, _ life: MemberLife) -> Bool {
-        guard let found = firstPayload(StoreRestored.self, inLane: lane)?.revision else { return true }
-        let loaded = life.lanes.compactMap { firstPayload(StoreRestored.self, inLane: $0)?.revision }
+    private func accountsForRevision(of boot: Int, _ life: MemberLife) -> Bool {
+        guard let found = firstPayload(StoreRestored.self, inBoot: boot)?.revision else { return true }
+        let loaded = life.boots.compactMap { firstPayload(StoreRestored.self, inBoot: $0)?.revision }
         return loaded.contains { $0 >= found } || lastAppliedEntry(of: life)?.revision ?? .zero >= found
     }
 
     private func lastInode(of life: MemberLife) -> Int? {
-        firstPayload(MemberStarted.self, inLane: life.lanes[life.lanes.count - 1])?.inode
+        firstPayload(MemberStarted.self, inBoot: life.boots[life.boots.count - 1])?.inode
     }
 
     func wasAlone(_ life: MemberLife) -> Bool {
@@ -135,11 +135,11 @@ extension CausalHistory {
     }
 
     /// Whether a boot found an entry on its disk that makes it the only voter, although it had stopped among others.
-    private func looksForced(_ lane: Int, since life: MemberLife) -> Bool {
-        guard let log = firstPayload(RaftStarted.self, inLane: lane), lastVoters(of: life).count > 1 else {
+    private func looksForced(_ boot: Int, since life: MemberLife) -> Bool {
+        guard let log = firstPayload(RaftStarted.self, inBoot: boot), lastVoters(of: life).count > 1 else {
             return false
         }
-        return events(of: EventKinds(ConfigurationChanged.kind), in: lanes[lane].events).contains { event in
+        return events(of: EventKinds(ConfigurationChanged.kind), in: boots[boot].events).contains { event in
             guard let change = payload(ConfigurationChanged.self, at: event) else { return false }
             return change.index == log.commit && change.index > lastAppliedEntry(of: life)?.index ?? .zero
                 && change.configuration.voters == [life.member]
@@ -153,8 +153,8 @@ extension CausalHistory {
 
     /// The first event to show that the member knew a leader. If the oldest files are gone, that may be an entry.
     func firstSignOfLeader(in life: MemberLife) -> Int? {
-        for lane in life.lanes {
-            for event in lanes[lane].events where isAny(of: Self.leadershipKinds, event) {
+        for boot in life.boots {
+            for event in boots[boot].events where isAny(of: Self.leadershipKinds, event) {
                 switch record(at: event).event {
                 case .leaderKnown(let known) where known.leader != .none: return event
                 case .roleChanged(let change) where change.leader != .none: return event
@@ -168,9 +168,9 @@ extension CausalHistory {
 
     /// Whether the member knew a leader at some point after a time on its wall clock.
     func hadLeader(_ life: MemberLife, after time: Int64) -> Bool {
-        for lane in life.lanes where wallTimes(ofLane: lane).upperBound > time {
+        for boot in life.boots where wallTimes(ofBoot: boot).upperBound > time {
             var leader = MemberID.none
-            for event in events(of: Self.leaderKinds, in: lanes[lane].events) {
+            for event in events(of: Self.leaderKinds, in: boots[boot].events) {
                 if leader != .none, self.time(of: event)?.wall ?? 0 > time { return true }
                 leader =
                     payload(LeaderKnown.self, at: event)?.leader ?? payload(RoleChanged.self, at: event)?.leader
@@ -181,35 +181,35 @@ extension CausalHistory {
         return false
     }
 
-    /// The times of a lane's first and last events by its own wall clock, or zero if there are no timestamps.
-    func wallTimes(ofLane lane: Int) -> ClosedRange<Int64> {
-        let first = time(of: lanes[lane].events.lowerBound)?.wall ?? 0
-        let last = time(of: lanes[lane].events.upperBound - 1)?.wall ?? 0
+    /// The times of a boot's first and last events by its own wall clock, or zero if there are no timestamps.
+    func wallTimes(ofBoot boot: Int) -> ClosedRange<Int64> {
+        let first = time(of: boots[boot].events.lowerBound)?.wall ?? 0
+        let last = time(of: boots[boot].events.upperBound - 1)?.wall ?? 0
         return first...max(first, last)
     }
 
-    func firstPayload<Payload: EventCase>(_ type: Payload.Type, inLane lane: Int) -> Payload? {
-        payload(type, at: lanes[lane].events.first { kinds[$0] == Payload.kind.number })
+    func firstPayload<Payload: EventCase>(_ type: Payload.Type, inBoot boot: Int) -> Payload? {
+        payload(type, at: boots[boot].events.first { kinds[$0] == Payload.kind.number })
     }
 
-    func lastPayload<Payload: EventCase>(_ type: Payload.Type, inLane lane: Int) -> Payload? {
-        payload(type, at: lanes[lane].events.last { kinds[$0] == Payload.kind.number })
+    func lastPayload<Payload: EventCase>(_ type: Payload.Type, inBoot boot: Int) -> Payload? {
+        payload(type, at: boots[boot].events.last { kinds[$0] == Payload.kind.number })
     }
 
     private func lastAppliedEntry(of life: MemberLife) -> EntryApplied? {
-        for lane in life.lanes.reversed() {
-            if let entry = lastPayload(EntryApplied.self, inLane: lane) { return entry }
+        for boot in life.boots.reversed() {
+            if let entry = lastPayload(EntryApplied.self, inBoot: boot) { return entry }
         }
         return nil
     }
 
-    func lastConfiguration(inLane lane: Int) -> TraceConfiguration? {
-        lastPayload(ConfigurationChanged.self, inLane: lane)?.configuration
-            ?? firstPayload(RaftStarted.self, inLane: lane)?.configuration
+    func lastConfiguration(inBoot boot: Int) -> TraceConfiguration? {
+        lastPayload(ConfigurationChanged.self, inBoot: boot)?.configuration
+            ?? firstPayload(RaftStarted.self, inBoot: boot)?.configuration
     }
 
     func lastVoters(of life: MemberLife) -> [MemberID] {
-        lastConfiguration(inLane: life.lanes[life.lanes.count - 1])?.voters ?? []
+        lastConfiguration(inBoot: life.boots[life.boots.count - 1])?.voters ?? []
     }
 }
 

@@ -31,9 +31,9 @@ package struct WholeRun {
 
     package struct Cluster {
         package let summary: RunSummary
-        /// The summary's phases, continued to the end of the whole run.
-        package fileprivate(set) var phases: [Interval<Phase>]
-        /// Stands in for each member's ID in the whole run's phases.
+        /// The summary's cluster states, continued to the end of the whole run.
+        package fileprivate(set) var clusterStates: [Interval<ClusterState>]
+        /// Stands in for each member's ID in the whole run's cluster states.
         package fileprivate(set) var trackIDs: [MemberID: MemberID] = [:]
         /// `Int64.max` if it never had a leader.
         fileprivate let firstLeaderMoment: Int64
@@ -42,46 +42,49 @@ package struct WholeRun {
         package var number: Int { history.cluster?.number ?? 1 }
         package var start: Int64 { history.span.lowerBound }
         /// The periods in which any of its members was running.
-        package var activePeriods: [Interval<Bool>] { phases.periods { $0.members.values.contains(where: \.isUp) } }
+        package var activePeriods: [Interval<Bool>] {
+            clusterStates.periods { $0.members.values.contains(where: \.isUp) }
+        }
     }
 
     /// Oldest first.
     package private(set) var clusters: [Cluster]
     package private(set) var tracks: [MemberID: Track] = [:]
-    /// With several clusters, these are keyed by track. A single cluster's phases stay as they are, and have no tracks.
-    package private(set) var phases: [Interval<Phase>] = []
+    /// With several clusters, these are keyed by track. A single cluster's states stay as they are, and have no tracks.
+    package private(set) var clusterStates: [Interval<ClusterState>] = []
 
     /// With `separatesReplacements`, a member that was removed and added again gets a second track.
     package init(_ history: CausalHistory, separatesReplacements: Bool) {
         clusters = history.wholeRun.map { history in
             let summary = RunSummary(history)
-            let firstLed = summary.phases.first { $0.value.newestLeader != nil }
-            return Cluster(summary: summary, phases: summary.phases, firstLeaderMoment: firstLed?.start ?? .max)
+            let firstLed = summary.clusterStates.first { $0.value.newestLeader != nil }
+            return Cluster(
+                summary: summary, clusterStates: summary.clusterStates, firstLeaderMoment: firstLed?.start ?? .max)
         }
         guard clusters.count > 1 else {
-            phases = clusters[0].phases
+            clusterStates = clusters[0].clusterStates
             return
         }
 
-        let end = clusters.compactMap(\.phases.last?.end).max() ?? 0
+        let end = clusters.compactMap(\.clusterStates.last?.end).max() ?? 0
         for index in clusters.indices {
-            clusters[index].phases = phases(of: index, until: end)
+            clusters[index].clusterStates = clusterStates(of: index, until: end)
             assignTracks(to: index, separatesReplacements: separatesReplacements)
         }
-        phases = joinedPhases(until: end)
+        clusterStates = joinedStates(until: end)
     }
 
     // MARK: - After a cluster's last event
 
     /// If all of a cluster's members are killed at once, nobody is left to notice. Its history then ends with everyone
     /// running, and only the rest of the run shows that they weren't.
-    private func phases(of index: Int, until end: Int64) -> [Interval<Phase>] {
+    private func clusterStates(of index: Int, until end: Int64) -> [Interval<ClusterState>] {
         let cluster = clusters[index]
         let lastEvent = cluster.history.span.upperBound
-        var phases = cluster.phases
-        guard var final = phases.last?.value else { return phases }
-        phases[phases.count - 1].end = end
-        guard hasEnded(index) else { return phases }
+        var clusterStates = cluster.clusterStates
+        guard var final = clusterStates.last?.value else { return clusterStates }
+        clusterStates[clusterStates.count - 1].end = end
+        guard hasEnded(index) else { return clusterStates }
 
         let laterNames = Set(clusters.dropFirst(index + 1).flatMap(\.history.names.values))
         for (member, state) in final.members where state.isUp {
@@ -93,8 +96,8 @@ package struct WholeRun {
         // Members without a trace may have carried on, so we only claim an outage if we saw them all.
         final.leader = nil
         if !final.hasUnknownMember { final.outage = .noQuorum }
-        phases[phases.count - 1].end = max(lastEvent, phases[phases.count - 1].start)
-        return phases + [Interval(phases[phases.count - 1].end, end, final)]
+        clusterStates[clusterStates.count - 1].end = max(lastEvent, clusterStates[clusterStates.count - 1].start)
+        return clusterStates + [Interval(clusterStates[clusterStates.count - 1].end, end, final)]
     }
 
     /// Whether the run clearly goes on without a cluster, as opposed to its traces being a little behind.
@@ -112,7 +115,7 @@ package struct WholeRun {
     private mutating func assignTracks(to index: Int, separatesReplacements: Bool) {
         let cluster = clusters[index]
         let names = cluster.history.names
-        let members = Set(cluster.phases.flatMap(\.value.members.keys) + cluster.history.members).sorted()
+        let members = Set(cluster.clusterStates.flatMap(\.value.members.keys) + cluster.history.members).sorted()
 
         // If one name is taken, the whole cluster moves, so that its members stay next to each other.
         let isDisplaced = members.contains { member in
@@ -130,29 +133,31 @@ package struct WholeRun {
         }
     }
 
-    // MARK: - Joining the phases
+    // MARK: - Joining the cluster states
 
-    private func joinedPhases(until end: Int64) -> [Interval<Phase>] {
-        let starts = Set(clusters.flatMap { $0.phases.map(\.start) }).sorted()
+    private func joinedStates(until end: Int64) -> [Interval<ClusterState>] {
+        let starts = Set(clusters.flatMap { $0.clusterStates.map(\.start) }).sorted()
         var occupants: [MemberID: Occupant] = [:]
-        var joined: [Interval<Phase>] = []
+        var joined: [Interval<ClusterState>] = []
         for (start, end) in zip(starts, starts.dropFirst() + [end]) {
             for cluster in clusters where cluster.start <= start {
-                cluster.occupyTracks(&occupants, in: cluster.phases.phase(at: start))
+                cluster.occupyTracks(&occupants, in: cluster.clusterStates.clusterState(at: start))
             }
-            var phase = Phase()
-            phase.members = occupants.mapValues(\.state)
+            var clusterState = ClusterState()
+            clusterState.members = occupants.mapValues(\.state)
 
             // Writes are available if any cluster accepts them.
-            let candidates = clustersForClients(at: start).map { (cluster: $0, phase: $0.phases.phase(at: start)) }
-            let withQuorum = candidates.filter { $0.phase.outage != .noQuorum }
-            if let best = withQuorum.last(where: { !$0.phase.isOutage }) ?? withQuorum.last {
-                phase.outage = best.phase.outage
-                phase.leader = best.phase.leader.flatMap { best.cluster.trackIDs[$0] }
-            } else {
-                phase.outage = .noQuorum
+            let candidates = clustersForClients(at: start).map {
+                (cluster: $0, clusterState: $0.clusterStates.clusterState(at: start))
             }
-            joined.append(Interval(start, end, phase))
+            let withQuorum = candidates.filter { $0.clusterState.outage != .noQuorum }
+            if let best = withQuorum.last(where: { !$0.clusterState.isOutage }) ?? withQuorum.last {
+                clusterState.outage = best.clusterState.outage
+                clusterState.leader = best.clusterState.leader.flatMap { best.cluster.trackIDs[$0] }
+            } else {
+                clusterState.outage = .noQuorum
+            }
+            joined.append(Interval(start, end, clusterState))
         }
         return joined.joined { $0 }
     }
@@ -167,7 +172,7 @@ package struct WholeRun {
 
         // If we merely lost sight of a cluster, we give it the benefit of the doubt until another has taken over.
         return established.filter { cluster in
-            cluster.phases.phase(at: moment).leader != nil || moment < cluster.history.span.upperBound
+            cluster.clusterStates.clusterState(at: moment).leader != nil || moment < cluster.history.span.upperBound
                 || cluster.number == established.last?.number
         }
     }
@@ -184,9 +189,9 @@ extension WholeRun.Cluster {
     fileprivate func hasNamesake(runningWith member: MemberID, of other: Self) -> Bool {
         guard let name = other.history.names[member] else { return false }
         let namesakes = history.names.filter { $0.value == name && ($0.key != member || number != other.number) }
-        let otherPeriods = other.phases.periods { $0.members[member]?.isTraced == true }
+        let otherPeriods = other.clusterStates.periods { $0.members[member]?.isTraced == true }
         return namesakes.keys.contains { namesake in
-            phases.periods { $0.members[namesake]?.isTraced == true }.contains { period in
+            clusterStates.periods { $0.members[namesake]?.isTraced == true }.contains { period in
                 otherPeriods.contains {
                     min($0.end, period.end) - max($0.start, period.start) > RunCluster.timeTolerance
                 }
@@ -195,8 +200,8 @@ extension WholeRun.Cluster {
     }
 
     /// Updates the tracks that show our members. A member takes over a track by running while its occupant doesn't.
-    fileprivate func occupyTracks(_ occupants: inout [MemberID: Occupant], in phase: Phase) {
-        for (member, ownState) in phase.members.sorted(by: { $0.key < $1.key }) {
+    fileprivate func occupyTracks(_ occupants: inout [MemberID: Occupant], in clusterState: ClusterState) {
+        for (member, ownState) in clusterState.members.sorted(by: { $0.key < $1.key }) {
             guard let track = trackIDs[member] else { continue }
             if let occupant = occupants[track], occupant.member != member || occupant.state.cluster != number {
                 let isOccupantRunning = occupant.state.isTraced || (occupant.state.isUp && ownState.isInferred)

@@ -28,7 +28,7 @@ package struct CodeFinder: Sendable {
 
     package init(_ history: CausalHistory) {
         self.history = history
-        let starts = history.lanes.filter { !$0.isInferred }.compactMap {
+        let starts = history.boots.filter { !$0.isInferred }.compactMap {
             history.payload(MemberStarted.self, at: $0.events.first)
         }
         if starts.contains(where: \.modified) {
@@ -46,7 +46,7 @@ package struct CodeFinder: Sendable {
     private static var networkEvents: EventKinds { EventKinds(RaftMessageTransmitted.kind, ResponsesSent.kind) }
 
     /// Whether an event was recorded by our own server.
-    func isOurs(_ event: Int) -> Bool { reasonForNoCode == nil && !history.lanes[history.lane(of: event)].isInferred }
+    func isOurs(_ event: Int) -> Bool { reasonForNoCode == nil && !history.boots[history.boot(of: event)].isInferred }
 
     /// Returns the code that decided a step, if we know it. For a write, `leader` is the member that appended it.
     package func site(of step: EpisodeStep, leader: MemberID? = nil) -> CodeSite? {

@@ -73,7 +73,7 @@ extension CodeFinder {
     /// The member's event that's `offset` places after `event`, or before it if that's negative. Nil if it's missing.
     func neighbor(_ offset: Int, of event: Int) -> Event? {
         let sequence = EventSequence(rawValue: history.sequences[event] &+ UInt64(truncatingIfNeeded: offset))
-        return history.event(sequence, inLane: history.lane(of: event)).map { history.record(at: $0).event }
+        return history.event(sequence, inBoot: history.boot(of: event)).map { history.record(at: $0).event }
     }
 
     // MARK: - Roles

@@ -1,9 +1,9 @@
 // ActiveFaults.swift: what was wrong with a member at a given point in a run.
 //
 // To explain why a member fell behind or an election began, an episode needs to know what was broken at the time. There
-// are two ways to ask. An `Obstacle` sums up one member's condition in a phase, an interval in which no member's state
-// changes. The other queries return or classify individual faults (InjectedFaults.swift), which are crashes, stops,
-// pauses, cut network links and slow or hung disks. An event is an index into the history.
+// are two ways to ask. An `Obstacle` sums up one member's condition in a cluster state. The other queries return or
+// classify individual faults (InjectedFaults.swift), which are crashes, stops, pauses, cut network links and slow or
+// hung disks. An event is an index into the history.
 
 package import Identifiers
 import Trace
@@ -23,7 +23,7 @@ package enum Obstacle: Hashable {
     var isDiskProblem: Bool { self == .hangingDisk || self == .observed(.waitingForDisk) }
 }
 
-extension Phase {
+extension ClusterState {
     /// The member's most severe obstacle. Nil if it has none, or its state is unknown.
     package func obstacle(of member: MemberID) -> Obstacle? {
         guard let state = members[member] else { return nil }

@@ -73,10 +73,10 @@ package struct ClientRequest {
         } else if let endEvent, tracedReply != .missing {
             end = history.step(.reply(tracedReply), at: endEvent)
         } else {
-            let finalEvent = history.finalEvent(inLaneOf: arrival)
+            let finalEvent = history.finalEvent(inBootOf: arrival)
             let instant = Instant(moment: history.moment(of: finalEvent), depth: .max)
             let mayLackReply =
-                history.mayHaveLostEnd(ofLaneOf: arrival) || history.firstEventAfterGap(following: arrival) != nil
+                history.mayHaveLostEnd(ofBootOf: arrival) || history.firstEventAfterGap(following: arrival) != nil
             let kind: EpisodeStep.Kind = mayLackReply ? .unknownReply : .noReply
             end = EpisodeStep(kind: kind, member: start.member, instant: instant, event: finalEvent)
         }
@@ -87,8 +87,8 @@ package struct ClientRequest {
 
     /// If the member was stalled just before the arrival, the length of the stall in nanoseconds. A stalled process
     /// can't record anything, so the request may have spent that time waiting in its socket.
-    package func stallBeforeArrival(in phases: [Interval<Phase>]) -> Int64? {
-        let stalls = phases.joined { $0.members[start.member]?.impairment == .stalled ? true : nil }
+    package func stallBeforeArrival(in clusterStates: [Interval<ClusterState>]) -> Int64? {
+        let stalls = clusterStates.joined { $0.members[start.member]?.impairment == .stalled ? true : nil }
         return stalls.first { $0.contains(start.moment - CausalHistory.onsetTolerance) }?.length
     }
 }
@@ -149,7 +149,7 @@ extension CausalHistory {
     package func request(endingAt end: Int) -> Int? {
         let number = payload(RequestCompleted.self, at: end)?.request ?? payload(RequestRejected.self, at: end)?.request
         guard let number else { return nil }
-        return event(number, inLane: lane(of: end))
+        return event(number, inBoot: boot(of: end))
     }
 
     /// What the client received, according to the event that ended its request. It gets nothing if it canceled the
@@ -170,7 +170,7 @@ extension CausalHistory {
 
     /// The recipients of the leader's last heartbeat round before `event`. Empty if the traces lack a complete round.
     fileprivate func heartbeatRecipients(of leader: MemberID, before event: Int) -> [MemberID] {
-        let leaderEvents = lanes.filter { $0.member == leader && !$0.isInferred }.flatMap(\.events)
+        let leaderEvents = boots.filter { $0.member == leader && !$0.isInferred }.flatMap(\.events)
         var recipients: [MemberID] = []
         for earlier in leaderEvents.reversed() where moment(of: earlier) <= moment(of: event) {
             guard let message = content(earlier), message.type == .heartbeat, message.from == leader else { continue }

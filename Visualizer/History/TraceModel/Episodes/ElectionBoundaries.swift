@@ -70,7 +70,7 @@ extension CausalHistory {
         let lastDisturbance = episode.last(where: \.isDisturbance) ?? lastStage
         let now = moment(of: disturbance.firstEvent)
         let elapsed = now - moment(of: lastDisturbance.lastEvent)
-        if elapsed > Self.electionSettlingTime, !phase(at: now - 1).isOutage { return true }
+        if elapsed > Self.electionSettlingTime, !clusterState(at: now - 1).isOutage { return true }
 
         // ...or the episode has concluded with a leader and no faults. A membership change only concludes it if a
         // fault comes next, which keeps a series of changes and transfers together.

@@ -6,18 +6,24 @@
 //
 // It doesn't have to contain an election. The old leader may survive the disturbance, or nobody may get enough votes.
 // This file works out when each episode begins and ends, and summarizes its outcome. Times are moments, meaning
-// clock-corrected timestamps in nanoseconds. A phase is an interval in which no member's state changes.
+// clock-corrected timestamps in nanoseconds.
 //
-// READ NEXT  Campaigns.swift
+// READ NEXT  ElectionDetails.swift
 
 package import Identifiers
 import Trace
 
 /// The part of a run that one election diagram shows.
 package struct ElectionEpisode {
+    /// The raw value is the topic's label on the timeline.
+    package enum Topic: String {
+        case election, membership, transfer, fault
+        case noLeader = "no leader"
+    }
+
     let history: CausalHistory
     /// Oldest first, and never empty.
-    package let stages: [ElectionStage]
+    let stages: [ElectionStage]
     /// The stages of all later episodes.
     let laterStages: [ElectionStage]
     /// The moments from the first sign of trouble until the next episode begins.
@@ -26,8 +32,10 @@ package struct ElectionEpisode {
     let voteRejections: [Int: VoteRejection]
 
     /// The last stage in which a member was elected. Nil if nobody was.
-    package var election: ElectionStage? { stages.last(where: \.isElection) }
-    package var winner: MemberID? { election.map { history.member(at: $0.firstEvent) } }
+    var election: ElectionStage? { stages.last(where: \.isElection) }
+    /// The event in which that member became the leader.
+    package var victory: Int? { election?.firstEvent }
+    package var winner: MemberID? { victory.map(history.member(at:)) }
     /// If the winner has no trace and we only heard of its victory from a member that had been frozen, that member. The
     /// election may then have been much earlier than its events suggest.
     package var lateWitness: MemberID? {
@@ -36,8 +44,8 @@ package struct ElectionEpisode {
     }
     /// The leader before the first stage, if there was one.
     package var oldLeader: Replica? { stages[0].before.values.leader }
-    /// The moment of the first stage.
-    package var start: Int64 { history.moment(of: stages[0].firstEvent) }
+    package var firstEvent: Int { stages[0].firstEvent }
+    package var start: Int64 { history.moment(of: firstEvent) }
     var lastStage: ElectionStage { stages[stages.count - 1] }
 
     /// The voters throughout the episode. Nil if they're unknown or changed, or if the configuration is a joint one.
@@ -52,6 +60,22 @@ package struct ElectionEpisode {
         // A campaign's kind includes its term, so the set has one element per term.
         let termsWithCandidates = Set(stages.filter(\.isCampaign).map(\.kind)).count
         return max(0, termsWithCandidates - stages.count(where: \.isElection))
+    }
+
+    /// What the episode is mainly about. Not every disturbance leads to an election.
+    package var topic: Topic {
+        if stages.contains(where: { $0.isElection || $0.isCampaign }) { return .election }
+        switch stages.first(where: \.isDisturbance)?.kind {
+        case .membershipChange: return .membership
+        case .transfer: return .transfer
+        case nil where stages.contains(where: \.isStepDown) || oldLeader == nil: return .noLeader
+        default: return .fault
+        }
+    }
+
+    /// Whether nothing happened except that members were added or removed.
+    package var isMembershipChange: Bool {
+        stages.filter(\.isDisturbance).allSatisfy { $0.kind == .membershipChange } && election == nil
     }
 
     /// This election's entry in the run's list of episodes, which names the winner and the disturbed members.
@@ -71,7 +95,7 @@ package struct ElectionEpisode {
             return false
         }
         let stoppedMembers = history.faults.filter { $0.target == .process && $0.end == nil }.map(\.member)
-        guard history.lanes.allSatisfy({ $0.isInferred || stoppedMembers.contains($0.member) }) else { return false }
+        guard history.boots.allSatisfy({ $0.isInferred || stoppedMembers.contains($0.member) }) else { return false }
 
         // A member that's stopped for maintenance has an episode like any other, even if the run ends with a shutdown.
         // The last write before a shutdown can still be applied a moment after the first stop.
@@ -92,7 +116,7 @@ package struct ElectionEpisode {
 
         // After a transfer, the previous leader may just be slightly slower than the voters, so check a little later.
         let shortlyAfter = history.moment(of: election.firstEvent) + CausalHistory.noticeableTime
-        let stillLeads = history.phase(at: shortlyAfter).members[previous.member]?.leads == true
+        let stillLeads = history.clusterState(at: shortlyAfter).members[previous.member]?.leads == true
         let isStateKnown = previous.activity == .paused || history.isRecorded(previous.member, at: election.firstEvent)
         let isInGap = history.gaps[previous.member, default: []].contains { $0.contains(shortlyAfter) }
         return stillLeads && isStateKnown && !isInGap ? previous : nil
@@ -104,16 +128,16 @@ package struct ElectionEpisode {
     }
 
     /// The state in which the episode left the cluster.
-    package func finalPhase(in phases: [Interval<Phase>]) -> Phase {
+    package func finalState(in clusterStates: [Interval<ClusterState>]) -> ClusterState {
         // Symptoms are backdated a little, so the very end of the period could already show the next episode's.
         let beforeNextEpisode = period.upperBound - CausalHistory.onsetTolerance
-        return phases.phase(at: max(history.moment(of: lastStage.lastEvent), beforeNextEpisode))
+        return clusterStates.clusterState(at: max(history.moment(of: lastStage.lastEvent), beforeNextEpisode))
     }
 
     /// The outages that began in this episode or lasted into it.
-    package func outages(in phases: [Interval<Phase>]) -> [Interval<Outage>] {
+    package func outages(in clusterStates: [Interval<ClusterState>]) -> [Interval<Outage>] {
         let end = history.moment(of: (election ?? lastStage).lastEvent)
-        return phases.outages.filter { $0.end > start && $0.start <= end }
+        return clusterStates.outages.filter { $0.end > start && $0.start <= end }
     }
 }
 

@@ -11,12 +11,12 @@
 //
 // READ NEXT  ElectionBoundaries.swift
 
-package import Identifiers
+import Identifiers
 import Trace
 
 /// One stage of an election, made up of similar events in quick succession.
-package struct ElectionStage {
-    package enum Kind: Hashable {
+struct ElectionStage {
+    enum Kind: Hashable {
         /// A process or disk fault began.
         case fault
         /// Network links were cut.
@@ -29,23 +29,23 @@ package struct ElectionStage {
         case campaign(Term), votes(Term), elected(Term), stepDown(Term)
     }
 
-    package let kind: Kind
+    let kind: Kind
     /// Oldest first, and never empty.
-    package var events: [Int]
+    var events: [Int]
     /// Each member's state just before this stage.
-    package let before: [MemberID: Replica]
+    let before: [MemberID: Replica]
     /// Each member's state just before the next stage, once it has reacted to this one.
-    package var after: [MemberID: Replica]
+    var after: [MemberID: Replica]
     /// The faults that are active after this stage.
-    package var faults: [Fault]
+    var faults: [Fault]
 
-    package var isElection: Bool { if case .elected = kind { true } else { false } }
-    package var isCampaign: Bool { if case .campaign = kind { true } else { false } }
-    package var isStepDown: Bool { if case .stepDown = kind { true } else { false } }
+    var isElection: Bool { if case .elected = kind { true } else { false } }
+    var isCampaign: Bool { if case .campaign = kind { true } else { false } }
+    var isStepDown: Bool { if case .stepDown = kind { true } else { false } }
     /// Whether this is the kind of stage that can set off an election.
-    package var isDisturbance: Bool { [.fault, .cut, .transfer, .membershipChange].contains(kind) }
+    var isDisturbance: Bool { [.fault, .cut, .transfer, .membershipChange].contains(kind) }
     var firstEvent: Int { events[0] }
-    package var lastEvent: Int { events[events.count - 1] }
+    var lastEvent: Int { events[events.count - 1] }
 }
 
 /// Finds a run's stages in one pass over the changes to its members' states.
@@ -116,7 +116,7 @@ struct ElectionStageFinder {
         let event = interval.event
         guard let new = interval.replicas[history.member(at: event)] else { return nil }
         let old = replicas[new.member]
-        switch interval.milestone {
+        switch interval.meaning {
         case .recovery: return old?.activity == .down ? .repair : nil
         case .elected: return .elected(new.term)
         case .campaign: return .campaign(new.term)
@@ -177,6 +177,6 @@ struct ElectionStageFinder {
     private func isLeaving(_ member: MemberID, at event: Int) -> Bool {
         let mostUpToDate = replicas.values.max { $0.newestChange < $1.newestChange }
         return !history.voters(of: mostUpToDate).contains(member)
-            && history.isStopAfterRemoval(history.finalEvent(inLaneOf: event))
+            && history.isStopAfterRemoval(history.finalEvent(inBootOf: event))
     }
 }

@@ -77,8 +77,8 @@ extension LogHistory {
         let settled = first(from: appended.position) { $0.mapValues(progress) == finalProgress }
 
         // Follow the leader's messages to the followers. That doesn't depend on the request, so we pass an empty one.
-        let path = history.path(ofEntry: index, leader.term, appendedAt: appended.event, for: RequestReceived())
-        let receiveEvents = path.followers.filter { $0.issued != nil }.compactMap(\.received)
+        let write = history.writeEvents(ofEntry: index, leader.term, appendedAt: appended.event, for: RequestReceived())
+        let receiveEvents = write.followers.filter { $0.issued != nil }.compactMap(\.received)
         let voters = history.voters(of: leader)
         let holders = voters.compactMap { finalLogs.state[$0] }.filter(hasEntry)
         let otherVoters = voters.filter { !holders.map(\.member).contains($0) }

@@ -11,8 +11,8 @@
 // Episodes hold the facts, and diagrams only present them. Outcomes are as of the end of the traces. Anything that the
 // traces don't show is nil or has its own enum case.
 //
-// Throughout this directory, an event (`Int`) is an index into the `CausalHistory`. A lane holds the events from one
-// boot of one member. A moment (`Int64`) is a timestamp in nanoseconds, corrected for the offsets between clocks.
+// Throughout this directory, an event (`Int`) is an index into the `CausalHistory`. A moment (`Int64`) is a timestamp
+// in nanoseconds, corrected for the offsets between clocks.
 //
 // READ NEXT  ClientRequest.swift
 
@@ -32,7 +32,7 @@ extension CausalHistory {
     // MARK: - Members
 
     /// Every member that appears in the history, sorted by ID.
-    package var members: [MemberID] { Set(lanes.map(\.member)).sorted() }
+    package var members: [MemberID] { Set(boots.map(\.member)).sorted() }
 
     /// The name that each member reported at startup. For a member without a trace, we use the name its peers recorded.
     package var names: [MemberID: String] {
@@ -49,7 +49,7 @@ extension CausalHistory {
     }
 
     /// The member on which `event` happened.
-    package func member(at event: Int) -> MemberID { lanes[lane(of: event)].member }
+    package func member(at event: Int) -> MemberID { boots[boot(of: event)].member }
 
     /// The voters in `replica`'s configuration. If that's unknown, we assume that every member votes.
     package func voters(of replica: Replica?) -> [MemberID] {
@@ -63,8 +63,8 @@ extension CausalHistory {
         for other in clusters where other.hadContact {
             if other == cluster || other.concurrentClusters.contains(cluster?.number ?? 0) { return false }
         }
-        return zip(lanes, lanes.dropFirst()).allSatisfy { previous, lane in
-            lane.member != previous.member || payload(MemberStarted.self, at: lane.events.first)?.start != .unknown
+        return zip(boots, boots.dropFirst()).allSatisfy { previous, boot in
+            boot.member != previous.member || payload(MemberStarted.self, at: boot.events.first)?.start != .unknown
         }
     }
 
@@ -72,17 +72,17 @@ extension CausalHistory {
     package var safetyViolation: SafetyViolation? {
         var leaders: [Term: MemberID] = [:]
         var applied: [LogIndex: (term: Term, member: MemberID)] = [:]
-        for lane in lanes where !lane.isInferred {
-            for event in events(of: EventKinds(RoleChanged.kind, EntryApplied.kind), in: lane.events) {
+        for boot in boots where !boot.isInferred {
+            for event in events(of: EventKinds(RoleChanged.kind, EntryApplied.kind), in: boot.events) {
                 if let change = payload(RoleChanged.self, at: event), change.role == .leader {
-                    let otherLeader = leaders.updateValue(lane.member, forKey: change.term)
-                    if let otherLeader, otherLeader != lane.member {
-                        return .twoLeaders([otherLeader, lane.member], change.term)
+                    let otherLeader = leaders.updateValue(boot.member, forKey: change.term)
+                    if let otherLeader, otherLeader != boot.member {
+                        return .twoLeaders([otherLeader, boot.member], change.term)
                     }
                 } else if let entry = payload(EntryApplied.self, at: event) {
-                    let otherEntry = applied.updateValue((entry.term, lane.member), forKey: entry.index)
+                    let otherEntry = applied.updateValue((entry.term, boot.member), forKey: entry.index)
                     if let otherEntry, otherEntry.term != entry.term {
-                        return .twoEntries([otherEntry.member, lane.member], entry.index)
+                        return .twoEntries([otherEntry.member, boot.member], entry.index)
                     }
                 }
             }
@@ -90,31 +90,31 @@ extension CausalHistory {
         return nil
     }
 
-    // MARK: - Searching a lane
+    // MARK: - Searching a boot
 
-    /// Up to `limit` events that precede `event` in its lane, newest first.
+    /// Up to `limit` events that precede `event` in its boot, newest first.
     func events(before event: Int, limit: Int) -> some Collection<Int> {
-        (lanes[lane(of: event)].events.lowerBound..<event).suffix(limit).reversed()
+        (boots[boot(of: event)].events.lowerBound..<event).suffix(limit).reversed()
     }
 
-    /// Up to `limit` events that follow `event` in its lane, oldest first.
+    /// Up to `limit` events that follow `event` in its boot, oldest first.
     package func events(after event: Int, limit: Int) -> Range<Int> {
-        (event..<lanes[lane(of: event)].events.upperBound).dropFirst().prefix(limit)
+        (event..<boots[boot(of: event)].events.upperBound).dropFirst().prefix(limit)
     }
 
-    func finalEvent(inLaneOf event: Int) -> Int { lanes[lane(of: event)].events.upperBound - 1 }
+    func finalEvent(inBootOf event: Int) -> Int { boots[boot(of: event)].events.upperBound - 1 }
 
-    /// The latest role change before `event` in its lane.
+    /// The latest role change before `event` in its boot.
     package func roleChange(before event: Int) -> Int? {
         events(before: event, limit: .max).first { kinds[$0] == RoleChanged.kind.number }
     }
 
-    /// The first role change after `event` in its lane.
+    /// The first role change after `event` in its boot.
     func roleChange(after event: Int) -> Int? {
         events(after: event, limit: .max).first { kinds[$0] == RoleChanged.kind.number }
     }
 
-    /// Whether the trace has every event between two events in the same lane, judging by their sequence numbers.
+    /// Whether the trace has every event between two events in the same boot, judging by their sequence numbers.
     package func hasEveryEvent(from first: Int, to last: Int) -> Bool {
         sequences[last] &- sequences[first] == UInt64(last - first)
     }
@@ -135,6 +135,6 @@ extension CausalHistory {
 
     /// Whether the member kept running long enough after `event` that any reply should have arrived.
     package func hadTimeForReply(_ event: Int) -> Bool {
-        moment(of: finalEvent(inLaneOf: event)) &- moment(of: event) > Self.missingReplyTime
+        moment(of: finalEvent(inBootOf: event)) &- moment(of: event) > Self.missingReplyTime
     }
 }

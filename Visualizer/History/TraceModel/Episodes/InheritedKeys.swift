@@ -33,8 +33,8 @@ package struct InheritedKeys {
         guard cluster.start == .restored || cluster.start == .forced || wasPutBack else { return nil }
         guard cluster.founderNames.contains(name) else { return nil }
 
-        let firstBoot = history.lanes.firstIndex { $0.member == member }
-        return firstBoot.flatMap { history.firstPayload(StoreRestored.self, inLane: $0) }
+        let firstBoot = history.boots.firstIndex { $0.member == member }
+        return firstBoot.flatMap { history.firstPayload(StoreRestored.self, inBoot: $0) }
     }
 
     init?(of member: MemberID, in history: CausalHistory) {

@@ -64,7 +64,7 @@ package struct KeyspaceHistory {
     package init(of member: MemberID, in history: CausalHistory, at cut: Cut) {
         self.member = member
         inheritance = InheritedKeys(of: member, in: history)
-        let events = history.displayOrder().map(\.event).filter { $0 < cut.ends[history.lane(of: $0)] }
+        let events = history.displayOrder().map(\.event).filter { $0 < cut.ends[history.boot(of: $0)] }
         for event in events {
             watchers.apply(event, of: history)
 
@@ -122,8 +122,8 @@ package struct KeyspaceHistory {
 
         // We saw no proposal, but that only rules out a client if no events are missing. Events are numbered from 1,
         // so a complete trace ends with a sequence number equal to its length.
-        let areTracesComplete = history.lanes.allSatisfy { lane in
-            !lane.isInferred && history.sequences[lane.events.upperBound - 1] == lane.events.count
+        let areTracesComplete = history.boots.allSatisfy { boot in
+            !boot.isInferred && history.sequences[boot.events.upperBound - 1] == boot.events.count
         }
         return areTracesComplete ? .expiry(lease) : .endOfLease(lease)
     }

@@ -119,7 +119,7 @@ package struct LogHistory: Sendable {
     }
 
     private mutating func record(_ proposal: RequestProposed, at event: Int, forwardedArrivals: inout [UInt64: Int]) {
-        let arrival = history.event(proposal.request, inLane: history.lane(of: event))
+        let arrival = history.event(proposal.request, inBoot: history.boot(of: event))
         let wasForwarded = proposal.index == .zero
         if proposal.request == .none {
             unrequestedEntries.insert(EntryKey(index: proposal.index, term: proposal.term))

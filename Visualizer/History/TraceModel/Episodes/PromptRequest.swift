@@ -129,7 +129,7 @@ private struct MatchableRequests {
                 guard request.method != .status else { continue }
                 arrivals.append(Arrival(event: event, wallTime: wallTime, request: request))
             } else if let cancellation = history.payload(RequestCancelled.self, at: event) {
-                guard let arrival = history.event(cancellation.request, inLane: history.lane(of: event)) else {
+                guard let arrival = history.event(cancellation.request, inBoot: history.boot(of: event)) else {
                     continue
                 }
                 endTimes[arrival] = wallTime

@@ -4,8 +4,8 @@
 // knowing it, so it first confirms its leadership by exchanging heartbeats with a majority. A serializable read skips
 // that check, and may return stale data.
 //
-// `ReadPath` has found the read's events in the traces. This file draws the conclusions that a diagram states: whether
-// the leader was confirmed, whether the result was stale or corrupt, and whether the client had to retry.
+// `ReadEvents` has found the read's events in the traces. This file draws the conclusions that a diagram states:
+// whether the leader was confirmed, whether the result was stale or corrupt, and whether the client had to retry.
 //
 // READ NEXT  ElectionStages.swift
 
@@ -15,7 +15,7 @@ package import Trace
 
 /// What the traces show about one read.
 package struct ReadEpisode {
-    package let path: ReadPath
+    package let events: ReadEvents
     package let client: ClientRequest
     package let members: Participants
     let history: CausalHistory
@@ -27,28 +27,28 @@ package struct ReadEpisode {
     /// We expect an automatic retry to follow its error within this many nanoseconds (500 ms).
     private static let longestRetryPause: Int64 = 500_000_000
 
-    package init(_ path: ReadPath, in history: CausalHistory) {
+    package init(_ events: ReadEvents, in history: CausalHistory) {
         self.history = history
-        self.path = path
-        client = ClientRequest(path.received, response: path.rejected ?? path.replied, in: history)
-        members = Participants(at: path.received, handling: path.roundConfirmed ?? path.roundStarted, in: history)
+        self.events = events
+        client = ClientRequest(events.received, response: events.rejected ?? events.replied, in: history)
+        members = Participants(at: events.received, handling: events.roundConfirmed ?? events.roundStarted, in: history)
     }
 
     /// The voters that confirmed the leader, including the leader itself.
     package var confirmingVoters: [MemberID] {
-        members.voters.filter { $0 == members.leader || path.confirming.contains($0) }
+        members.voters.filter { $0 == members.leader || events.confirming.contains($0) }
     }
 
     /// Whether the traces show that a majority confirmed the leader for this read. A sole voter is its own majority.
     package var isConfirmed: Bool {
         if members.voters == [members.leader] { return true }
-        return path.roundConfirmed != nil && confirmingVoters.count >= members.majority
+        return events.roundConfirmed != nil && confirmingVoters.count >= members.majority
     }
 
     /// Whether the leader's own trace has its answer to the read. If not, a missing confirmation proves nothing.
     package var isLeaderRecorded: Bool {
         if members.leader == members.contacted { return true }
-        let hasResponse = path.messages.contains { event in
+        let hasResponse = events.messages.contains { event in
             history.member(at: event) == members.leader && history.content(event)?.type == .readIndexResp
         }
         return hasResponse && !history.isInferred(members.leader)
@@ -57,12 +57,12 @@ package struct ReadEpisode {
     /// Whether the contacted member had applied every entry in any voter's log when the read arrived. False if the
     /// traces are too incomplete to prove it, or there's only one voter.
     package var wasUpToDate: Bool {
-        let logs = history.state(at: history.cut(through: path.received)).replicas
+        let logs = history.state(at: history.cut(through: events.received)).replicas
         guard let contactedLog = logs[members.contacted], !history.isExcerpt, members.voters.count > 1 else {
             return false
         }
         return members.voters.allSatisfy { voter in
-            let isTraced = !history.isInferred(voter) && history.isRecorded(voter, at: path.received)
+            let isTraced = !history.isInferred(voter) && history.isRecorded(voter, at: events.received)
             guard isTraced, let log = logs[voter], log.isLogStartKnown else { return false }
             return log.last <= contactedLog.applied
         }
@@ -70,20 +70,21 @@ package struct ReadEpisode {
 
     /// If the result was stale, the write that it missed.
     package var missedWrite: AcknowledgedWrite? {
-        guard client.reply == .success, let reply = path.replied else { return nil }
-        let ranges = range.map { [$0] } ?? history.ranges(ofRequest: path.received, answeredAt: reply)
-        return StaleReadDetector(history).missedWrite(of: path.received, ranges)
+        guard client.reply == .success, let reply = events.replied else { return nil }
+        let ranges = range.map { [$0] } ?? history.ranges(ofRequest: events.received, answeredAt: reply)
+        return StaleReadDetector(history).missedWrite(of: events.received, ranges)
     }
 
     /// A read-only transaction's comparisons and the branch it took. Nil for other reads, or if the traces lack them.
     package var decision: TransactionDecision? {
-        guard path.request.method == .readOnlyTxn, let reply = path.replied else { return nil }
+        guard events.request.method == .readOnlyTxn, let reply = events.replied else { return nil }
         return history.decision(before: reply)
     }
 
-    /// The store's summary of the result. Nil for a transaction, or if the traces don't show the read reaching the store.
+    /// The store's summary of the result. Nil for a transaction, or if the traces don't show the read reaching the
+    /// store.
     package var range: RangeEvaluated? {
-        path.request.method == .range ? history.payload(RangeEvaluated.self, at: path.evaluated) : nil
+        events.request.method == .range ? history.payload(RangeEvaluated.self, at: events.evaluated) : nil
     }
 
     /// The write that the returned value claims to come from, if it wrote something else. Raft can't prevent that: it
@@ -104,33 +105,33 @@ package struct ReadEpisode {
     /// If we have the prompt's record, this is the command's first attempt. Otherwise it's an identical request that
     /// had just failed, which may have come from another client.
     package var earlierAttempt: ReadEpisode? {
-        let prompt = history.promptRequest(at: path.received)
+        let prompt = history.promptRequest(at: events.received)
         var failures: [Int] = []
         for rejection in history.events(of: EventKinds(RequestRejected.kind), in: 0..<history.count) {
             guard history.payload(RequestRejected.self, at: rejection)?.code == Self.unavailable else { continue }
             guard let arrival = history.request(endingAt: rejection), history.promptRequest(at: arrival) == nil,
-                let request = history.request(at: arrival), request.asksForSame(as: path.request)
+                let request = history.request(at: arrival), request.asksForSame(as: events.request)
             else { continue }
 
             let pause = client.start.moment - history.moment(of: rejection)
             let wallTime = history.time(of: arrival)?.wall ?? 0
             let isRelated = prompt?.matches(request, at: wallTime) ?? (pause < Self.longestRetryPause)
-            if history.isDisplayed(rejection, before: path.received), isRelated { failures.append(arrival) }
+            if history.isDisplayed(rejection, before: events.received), isRelated { failures.append(arrival) }
         }
-        guard let first = failures.min(by: history.isDisplayed), let attempt = history.readPath(from: first) else {
+        guard let first = failures.min(by: history.isDisplayed), let attempt = history.readEvents(from: first) else {
             return nil
         }
         return ReadEpisode(attempt, in: history)
     }
 
     /// Whether a prompt recorded the client's side, so we know that `earlierAttempt` belongs to the same command.
-    package var isFromPrompt: Bool { history.promptRequest(at: path.received) != nil }
+    package var isFromPrompt: Bool { history.promptRequest(at: events.received) != nil }
 
     /// What a diagram of this read asserts, for tests to check against the simulator (Claims.swift).
     package var claims: [Claim] {
-        var claims = path.deliveries.map { sendEvent, delivery in Claim.message(delivery, at: sendEvent) }
-        if let confirmation = path.roundConfirmed {
-            claims.append(.confirmed(members.leader, by: path.confirming, at: confirmation))
+        var claims = events.deliveries.map { sendEvent, delivery in Claim.message(delivery, at: sendEvent) }
+        if let confirmation = events.roundConfirmed {
+            claims.append(.confirmed(members.leader, by: events.confirming, at: confirmation))
         }
         return claims
     }

@@ -20,7 +20,7 @@ import Trace
 package struct RepairEpisode {
     let logs: LogHistory
     /// The cluster's state over the whole run, as intervals in which no member's state changes.
-    let phases: [Interval<Phase>]
+    let clusterStates: [Interval<ClusterState>]
     /// The timeline's entry for this repair, which starts when the member came back.
     let episode: Episode
     /// Whether the member received the entries, but couldn't store them.
@@ -46,14 +46,14 @@ package struct RepairEpisode {
     var history: CausalHistory { logs.history }
 
     /// Nil if the member's log didn't differ, or we know too little about the logs to compare them.
-    package init?(_ episode: Episode, _ logs: LogHistory, _ phases: [Interval<Phase>]) {
+    package init?(_ episode: Episode, _ logs: LogHistory, _ clusterStates: [Interval<ClusterState>]) {
         let member = episode.members[0]
         self.logs = logs
-        self.phases = phases
+        self.clusterStates = clusterStates
         self.episode = episode
         isWaitingForDisk =
             !episode.hasDiscardedEntries
-            && phases.phase(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
+            && clusterStates.clusterState(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
         firstChange = episode.isOngoing ? nil : logs.repairStart(of: episode, isWaitingForDisk: isWaitingForDisk)
 
         // Get the member's log and the leader's as they were just before the repair.
@@ -122,7 +122,7 @@ package struct RepairEpisode {
         guard let absenceStart = episode.unavailableSince else { return nil }
         let created = creationTime(of: min(firstMismatch, leader.last), in: leader)
         guard let created, created >= absenceStart, created < episode.start else { return obstacleBeforeReturn }
-        return phases.phase(at: created).obstacle(of: log.member)
+        return clusterStates.clusterState(at: created).obstacle(of: log.member)
     }
 
     /// A process or disk problem that followed `obstacle`, as when a partitioned member goes on to crash.
@@ -132,12 +132,14 @@ package struct RepairEpisode {
         return localProblems.contains(last) ? last : nil
     }
 
-    private var obstacleBeforeReturn: Obstacle? { phases.phase(at: episode.start - 1).obstacle(of: log.member) }
+    private var obstacleBeforeReturn: Obstacle? {
+        clusterStates.clusterState(at: episode.start - 1).obstacle(of: log.member)
+    }
 
     /// The leader that created the first conflicting entry, and the cluster's state at the time if we know it.
-    package var originOfConflict: (leader: MemberID, term: Term, phase: Phase?)? {
+    package var originOfConflict: (leader: MemberID, term: Term, clusterState: ClusterState?)? {
         guard hasConflict, let term = log.term(at: firstMismatch), let creator = logs.leaders[term] else { return nil }
-        return (creator, term, creationTime(of: firstMismatch, in: log).map(phases.phase))
+        return (creator, term, creationTime(of: firstMismatch, in: log).map(clusterStates.clusterState))
     }
 
     /// When a leader created the entry that `holder` has at `index`. Nil if the traces don't show that.

@@ -33,8 +33,8 @@ package struct VoteTally: Sendable {
 
         // Collect the votes, leaving out pre-votes. Each event has the running totals, which reveal any we've missed.
         var lastVote: Int?
-        for lane in history.lanes where lane.member == candidate {
-            for event in lane.events {
+        for boot in history.boots where boot.member == candidate {
+            for event in boot.events {
                 guard let vote = history.payload(VoteCounted.self, at: event), vote.term == term, !vote.pre else {
                     continue
                 }
@@ -86,8 +86,16 @@ package struct VoteTally: Sendable {
 }
 
 extension CausalHistory {
+    /// One tally for each candidate and term in these elections. `isIncluded` can narrow that down to the campaigns and
+    /// victories at certain events.
+    package func tallies(of elections: [ElectionEpisode], where isIncluded: (Int) -> Bool = { _ in true })
+        -> [VoteTally]
+    {
+        tallies(in: elections.flatMap(\.stages).filter { $0.events.contains(where: isIncluded) })
+    }
+
     /// One tally for each candidate and term in `stages`.
-    package func tallies(in stages: [ElectionStage]) -> [VoteTally] {
+    func tallies(in stages: [ElectionStage]) -> [VoteTally] {
         var tallies: [VoteTally] = []
         for stage in stages where stage.isCampaign || stage.isElection {
             for event in stage.events {

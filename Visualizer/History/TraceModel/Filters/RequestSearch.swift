@@ -54,12 +54,12 @@ extension CausalHistory {
     /// Returns the requests that match the filter's keys.
     func requests(matching filter: Filter) -> [Int] {
         var matches: [Int] = []
-        for lane in lanes {
+        for boot in boots {
             // A transaction's `request-received` event only has its first key. If that doesn't match, we follow the
             // transaction through its proposal until it's applied, which reveals the other keys.
             var transactionsBySequence: [EventSequence: Int] = [:]
             var transactionsByProposalID: [UInt64: Int] = [:]
-            for event in lane.events where isAny(of: Self.requestKinds, event) {
+            for event in boot.events where isAny(of: Self.requestKinds, event) {
                 let record = record(at: event)
                 switch record.event {
                 case .requestReceived(let request):
@@ -85,11 +85,11 @@ extension CausalHistory {
     private func requestsWithEntries(matching filter: Filter) -> Set<Int>? {
         guard let terms = filter.terms else { return nil }
         var matches: Set<Int> = []
-        for (laneIndex, lane) in lanes.enumerated() {
-            for event in lane.events {
+        for (bootIndex, boot) in boots.enumerated() {
+            for event in boot.events {
                 guard let proposal = payload(RequestProposed.self, at: event) else { continue }
                 guard terms.contains(proposal.term.rawValue) else { continue }
-                if let request = self.event(proposal.request, inLane: laneIndex) { matches.insert(request) }
+                if let request = self.event(proposal.request, inBoot: bootIndex) { matches.insert(request) }
             }
         }
         return matches

@@ -42,7 +42,7 @@ package struct Selection: Sendable {
         if filter.keys.isEmpty { return nil }
         self.filter = filter
         requests = Set(history.requests(matching: filter))
-        for lane in history.lanes { findEntries(of: lane, in: history) }
+        for boot in history.boots { findEntries(of: boot, in: history) }
         indexes = termsByIndex.keys.sorted()
         findEvents(in: history)
     }
@@ -55,10 +55,10 @@ package struct Selection: Sendable {
     // MARK: - First pass: entries
 
     /// Selects the entries that one boot of one member can link to the filter.
-    private mutating func findEntries(of lane: Lane, in history: CausalHistory) {
+    private mutating func findEntries(of boot: Boot, in history: CausalHistory) {
         var requestSequences: Set<EventSequence> = []
         var forwardedProposalIDs: Set<UInt64> = []
-        for event in lane.events where history.isAny(of: Self.entryKinds, event) {
+        for event in boot.events where history.isAny(of: Self.entryKinds, event) {
             let record = history.record(at: event)
             switch record.event {
             case .requestReceived where requests.contains(event): requestSequences.insert(record.sequence)
@@ -232,7 +232,7 @@ package struct Selection: Sendable {
     /// Whether an event is a step of a selected request, or lists one as its direct cause.
     private func belongsToSelectedRequest(_ record: TraceRecord, at event: Int, in history: CausalHistory) -> Bool {
         func isSelectedRequest(_ sequence: EventSequence) -> Bool {
-            guard let request = history.event(sequence, inLane: history.lane(of: event)) else { return false }
+            guard let request = history.event(sequence, inBoot: history.boot(of: event)) else { return false }
             return requests.contains(request)
         }
 

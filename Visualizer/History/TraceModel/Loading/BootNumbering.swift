@@ -6,20 +6,20 @@
 // Every trace file begins with its boot's `member-started` event, whose timestamp tells the two apart. So when a number
 // is already taken, we move that boot and the ones that follow it past the boots that we've seen.
 //
-// READ NEXT  LaneLayout.swift
+// READ NEXT  BootLayout.swift
 
 import Identifiers
 import Trace
 
 /// Gives different boots of a member different epochs. It has to see each file's records in order.
 struct BootNumbering {
-    private struct Boot {
+    private struct NumberedBoot {
         /// Its `member-started` event, as it appears in the file.
         let header: TraceRecord
         let epoch: BootEpoch
     }
 
-    private var boots: [MemberID: [Boot]] = [:]
+    private var boots: [MemberID: [NumberedBoot]] = [:]
     /// What to add to the epochs in each member's current file.
     private var offsets: [MemberID: UInt64] = [:]
 
@@ -40,7 +40,7 @@ struct BootNumbering {
         if known.contains(where: { $0.epoch == epoch }), let highest = known.map(\.epoch).max() {
             epoch = BootEpoch(rawValue: highest.rawValue &+ 1)
         }
-        boots[header.member, default: []].append(Boot(header: header, epoch: epoch))
+        boots[header.member, default: []].append(NumberedBoot(header: header, epoch: epoch))
         return epoch
     }
 }

@@ -3,7 +3,7 @@
 // A caller adds records from any number of files. Members may be interleaved, files may be out of order, and some
 // records may be read twice. `finish` then turns them into a `CausalHistory`:
 //
-//     1  Group the events into lanes, one per boot of a member, and sort each lane.    LaneLayout.swift
+//     1  Group the events by boot (one process of one member) and sort each boot.      BootLayout.swift
 //     2  Match the send event and the receive event of each message.                   MessageMatching.swift
 //     3  Order the events so that causes come before their effects.                    CausalOrder.swift
 //     4  If the traces span several clusters, give each a history of its own.          ClusterGrouping.swift
@@ -14,7 +14,7 @@
 // Clocks play no part in the causal order. Timestamps date the events, reveal that a trace ended early, and help to
 // tell boots and clusters apart.
 //
-// COST     About 100 bytes per event while loading. The time is linear, except for sorting WAL writes and lanes that
+// COST     About 100 bytes per event while loading. The time is linear, except for sorting WAL writes and boots that
 //          arrived out of order. See the benchmark `bench: a million events`.
 // RULES    TraceModel-H1  Every stored record can be decoded again, because only records that were read without an
 //                         error are stored.
@@ -72,7 +72,7 @@ package struct HistoryLoader: ~Copyable {
         add(record)
     }
 
-    /// Adds a record. Its causes must be earlier events in the same lane, so any others are dropped as corrupt.
+    /// Adds a record. Its causes must be earlier events in the same boot, so any others are dropped as corrupt.
     package mutating func add(_ record: TraceRecord) {
         var record = record
         let invalidCause = record.causes.first { $0 >= record.sequence }
@@ -149,7 +149,7 @@ package struct HistoryLoader: ~Copyable {
 
         // A member without a trace still shows up in the others' messages, which tell us much of what it did.
         let peers = Set(records.messages.map(\.peer))
-        let untraced = peers.subtracting(history.lanes.map(\.member)).subtracting([.none])
+        let untraced = peers.subtracting(history.boots.map(\.member)).subtracting([.none])
         if untraced.isEmpty { return history }
         let inferred = InferredMembers(untraced, in: history).records
         if inferred.isEmpty { return history }
@@ -170,22 +170,22 @@ package struct HistoryLoader: ~Copyable {
     /// A running member's name refers to its newest boot, which may be in another cluster.
     private func runningMembers(of cluster: RunCluster, in history: CausalHistory) -> Set<String> {
         running.filter { name in
-            let lanes = history.lanes.indices.filter {
-                history.firstPayload(MemberStarted.self, inLane: $0)?.name == name
+            let boots = history.boots.indices.filter {
+                history.firstPayload(MemberStarted.self, inBoot: $0)?.name == name
             }
-            let newest = lanes.max {
-                history.wallTimes(ofLane: $0).lowerBound < history.wallTimes(ofLane: $1).lowerBound
+            let newest = boots.max {
+                history.wallTimes(ofBoot: $0).lowerBound < history.wallTimes(ofBoot: $1).lowerBound
             }
-            return newest.map { cluster.boots.contains(history.lanes[$0].origin) } ?? true
+            return newest.map { cluster.boots.contains(history.boots[$0].origin) } ?? true
         }
     }
 
     /// Builds a history from exactly the records added so far.
     private mutating func build() -> CausalHistory {
-        let layout = LaneLayout(&records, isExcerpt: isExcerpt)
+        let layout = BootLayout(&records, isExcerpt: isExcerpt)
         let messages = MessageMatching(&records, layout: layout, isExcerpt: isExcerpt)
 
-        var causalOrder = CausalOrder(lanes: layout.lanes, count: layout.count)
+        var causalOrder = CausalOrder(boots: layout.boots, count: layout.count)
         messages.addDependencies(to: &causalOrder)
         let receivesInCycles = causalOrder.assignTimestamps()
         for event in receivesInCycles {
@@ -194,7 +194,7 @@ package struct HistoryLoader: ~Copyable {
             }
         }
 
-        // Copy the records into lane order, so that reading along a lane reads memory sequentially.
+        // Copy the records into boot order, so that reading along a boot reads memory sequentially.
         var encoded = ByteBuffer(capacity: records.byteCount)
         var offsets: [Int] = [0]
         offsets.reserveCapacity(layout.count + 1)
@@ -206,7 +206,7 @@ package struct HistoryLoader: ~Copyable {
         let times = validatedTimes(in: layout)
         let hasTimes = !times.isEmpty && !times.contains { $0 == nil }
         var history = CausalHistory(
-            lanes: layout.lanes, order: causalOrder.sorted(), clusters: clusters, cluster: chosenCluster,
+            boots: layout.boots, order: causalOrder.sorted(), clusters: clusters, cluster: chosenCluster,
             problems: records.problems, truncatedMembers: messages.truncatedMembers,
             hasTimes: hasTimes, isComplete: isComplete, isExcerpt: isExcerpt,
             sequences: layout.sequences, kinds: layout.kinds, offsets: offsets, records: encoded.slice(),
@@ -217,11 +217,11 @@ package struct HistoryLoader: ~Copyable {
         return history
     }
 
-    /// Returns the timestamps in lane order, or an empty array if no event has one or any of them is implausible.
-    private mutating func validatedTimes(in layout: LaneLayout) -> [TraceTime?] {
+    /// Returns the timestamps in boot order, or an empty array if no event has one or any of them is implausible.
+    private mutating func validatedTimes(in layout: BootLayout) -> [TraceTime?] {
         if records.times.isEmpty { return [] }
         let times = layout.arrivals.map { records.times[Int($0)] }
-        guard let implausible = times.firstImplausible(in: layout.lanes) else { return times }
+        guard let implausible = times.firstImplausible(in: layout.boots) else { return times }
 
         records.noteProblem(at: layout.arrivals[implausible]) { sequence in
             "the time of event \(sequence) is impossible, so all times are ignored"
@@ -240,12 +240,12 @@ package struct HistoryLoader: ~Copyable {
         history.symptoms = history.findSymptoms()
         history.gaps = history.findGaps()
         markUnexplainedEnds(in: &history)
-        history.unfinishedLanes = Set(history.lanes.indices.filter { mayHaveLostEnd(ofLane: $0, in: history) })
+        history.unfinishedBoots = Set(history.boots.indices.filter { mayHaveLostEnd(ofBoot: $0, in: history) })
 
         let newest = history.span.upperBound
-        let lanesByMember = Dictionary(grouping: history.lanes.indices) { history.lanes[$0].member }
-        for (member, lanes) in lanesByMember {
-            history.coverage[member] = Coverage(lanes, in: history, newest: newest, isComplete: isComplete)
+        let bootsByMember = Dictionary(grouping: history.boots.indices) { history.boots[$0].member }
+        for (member, boots) in bootsByMember {
+            history.coverage[member] = Coverage(boots, in: history, newest: newest, isComplete: isComplete)
         }
     }
 }

@@ -18,7 +18,7 @@
 import Identifiers
 import Trace
 
-/// The links that messages create between events. An event is an index into a `LaneLayout`.
+/// The links that messages create between events. An event is an index into a `BootLayout`.
 struct MessageMatching {
     /// A send event that must come before a receive event.
     private struct Edge {
@@ -52,14 +52,14 @@ struct MessageMatching {
     private(set) var unrecordedSends: Set<TraceMessage> = []
     private(set) var truncatedMembers: [MemberID] = []
 
-    private let layout: LaneLayout
+    private let layout: BootLayout
     private var edges: [Edge] = []
     private var lastSends: [ConnectionID: LastSend] = [:]
     private var missingSends: [MemberID: MissingSends] = [:]
 
     /// Matches all the messages, and adds any inconsistencies to the records' problems. `isExcerpt` means that only
     /// part of the traces was read, so missing sends are expected.
-    init(_ records: inout CollectedRecords, layout: LaneLayout, isExcerpt: Bool) {
+    init(_ records: inout CollectedRecords, layout: BootLayout, isExcerpt: Bool) {
         self.layout = layout
         partners = Array(repeating: -1, count: layout.count)
 
@@ -89,10 +89,10 @@ struct MessageMatching {
         var names: [Int: MessageName] = [:]
         for transmission in transmissions {
             guard let event = layout.event(forArrival: transmission.arrival) else { continue }
-            let laneEvents = layout.lanes[CausalOrder.lane(of: event, in: layout.lanes)].events
+            let bootEvents = layout.boots[CausalOrder.boot(of: event, in: layout.boots)].events
             let sequence = transmission.sendSequence.rawValue
-            let send = laneEvents.partitioningIndex { layout.sequences[$0] >= sequence }
-            guard send < laneEvents.upperBound, layout.sequences[send] == sequence else { continue }
+            let send = bootEvents.partitioningIndex { layout.sequences[$0] >= sequence }
+            guard send < bootEvents.upperBound, layout.sequences[send] == sequence else { continue }
 
             names[send] = transmission.name
             transmissionsBySend[send] = event
@@ -125,8 +125,8 @@ struct MessageMatching {
 
     /// Pairs each receive event with its send event, and keeps track of those that have none.
     private mutating func matchReceives(in records: borrowing CollectedRecords, to sendsByName: [MessageName: Int32]) {
-        let tracedMembers = Set(layout.lanes.filter { !$0.isInferred }.map(\.member))
-        let thinnedMembers = Set(layout.lanes.filter(hasRemovedIdleEvents).map(\.member))
+        let tracedMembers = Set(layout.boots.filter { !$0.isInferred }.map(\.member))
+        let thinnedMembers = Set(layout.boots.filter(hasRemovedIdleEvents).map(\.member))
         for message in records.messages {
             guard let receive = layout.event(forArrival: message.arrival), isReceive(receive) else { continue }
             guard let name = message.name else { continue }
@@ -162,8 +162,8 @@ struct MessageMatching {
 
     private func isReceive(_ event: Int) -> Bool { layout.kinds[event] == RaftMessageReceived.kind.number }
 
-    private func hasRemovedIdleEvents(_ lane: Lane) -> Bool {
-        lane.events.contains { layout.kinds[$0] == IdleRemoved.kind.number }
+    private func hasRemovedIdleEvents(_ boot: Boot) -> Bool {
+        boot.events.contains { layout.kinds[$0] == IdleRemoved.kind.number }
     }
 
     // MARK: - Missing send events
@@ -172,10 +172,10 @@ struct MessageMatching {
     /// before all of them.
     private mutating func findTruncatedMembers(in records: borrowing CollectedRecords) {
         var crashed: Set<MemberID> = []
-        for lane in layout.lanes {
-            guard let last = lane.events.last, layout.kinds[last] == FaultInjected.kind.number else { continue }
+        for boot in layout.boots {
+            guard let last = boot.events.last, layout.kinds[last] == FaultInjected.kind.number else { continue }
             if case .faultInjected(let injected)? = records.event(at: layout.arrivals[last]), injected.fault.isCrash {
-                crashed.insert(lane.member)
+                crashed.insert(boot.member)
             }
         }
 
@@ -205,20 +205,20 @@ struct MessageMatching {
         }
         uses.sort { $0.event < $1.event }
 
-        var waitingByLane: [Int: [TicketedEvent]] = [:]
-        var durableTicketByLane: [Int: UInt64] = [:]
+        var waitingByBoot: [Int: [TicketedEvent]] = [:]
+        var durableTicketByBoot: [Int: UInt64] = [:]
         for use in uses {
-            let lane = CausalOrder.lane(of: use.event, in: layout.lanes)
-            let durableTicket = durableTicketByLane[lane] ?? 0
+            let boot = CausalOrder.boot(of: use.event, in: layout.boots)
+            let durableTicket = durableTicketByBoot[boot] ?? 0
             if layout.kinds[use.event] == WriteDurable.kind.number {
                 // An fsync releases every message that was waiting for this write or an earlier one.
-                durableTicketByLane[lane] = max(durableTicket, use.ticket)
-                guard let waiting = waitingByLane[lane] else { continue }
+                durableTicketByBoot[boot] = max(durableTicket, use.ticket)
+                guard let waiting = waitingByBoot[boot] else { continue }
                 for send in waiting where send.ticket <= use.ticket { releases[send.event] = use.event }
-                waitingByLane[lane] = waiting.filter { $0.ticket > use.ticket }
+                waitingByBoot[boot] = waiting.filter { $0.ticket > use.ticket }
             } else if use.ticket > durableTicket {
                 // This message has to wait. Storing nil marks it as unreleased, in case the fsync never comes.
-                waitingByLane[lane, default: []].append(use)
+                waitingByBoot[boot, default: []].append(use)
                 releases.updateValue(nil, forKey: use.event)
             }
         }

@@ -19,19 +19,19 @@ extension [TraceTime?] {
     private static var maxTotalElapsed: UInt64 { 1 << 61 }
 
     /// Returns the index of the first implausible timestamp, or nil if they're all fine. The array must have one
-    /// element for each event in `lanes`. A lane is one boot of one member.
-    func firstImplausible(in lanes: [Lane]) -> Int? {
+    /// element for each event in `boots`.
+    func firstImplausible(in boots: [Boot]) -> Int? {
         var totalElapsed: UInt64 = 0
-        for (laneIndex, lane) in lanes.enumerated() {
-            for event in lane.events {
+        for (bootIndex, boot) in boots.enumerated() {
+            for event in boot.events {
                 guard let time = self[event] else { continue }
                 guard Self.plausibleWallTimes.contains(time.wall) else { return event }
 
                 // Within a boot, the monotonic clock measures the interval. Across a restart, only the wall clock can.
                 guard event > 0, let previous = self[event - 1] else { continue }
-                if event > lane.events.lowerBound {
+                if event > boot.events.lowerBound {
                     totalElapsed += Int64(bitPattern: time.monotonic &- previous.monotonic).magnitude
-                } else if lanes[laneIndex - 1].member == lane.member {
+                } else if boots[bootIndex - 1].member == boot.member {
                     totalElapsed += (time.wall - previous.wall).magnitude
                 }
                 if totalElapsed > Self.maxTotalElapsed { return event }

@@ -1,8 +1,8 @@
 // UnrecordedEvents.swift: deducing crashes and roles that are missing from a member's trace.
 //
-// A lane (the events from one boot of one member) can be incomplete at either end:
+// The trace of a boot can be incomplete at either end:
 //
-//   - A process that's killed can't record its own crash, so its lane just stops. But a lane also stops if the process
+//   - A process that's killed can't record its own crash, so its trace just stops. But it also stops if the process
 //     froze, if it has nothing to record, or if a file is missing. We weigh the evidence to tell these apart.
 //   - If the oldest trace files were deleted, the event that made the member a leader or follower is gone. Its first
 //     messages still reveal which it was.
@@ -17,14 +17,14 @@
 import Identifiers
 package import Trace
 
-// MARK: - Lanes that stop without explanation
+// MARK: - Boots that stop without explanation
 
 extension HistoryLoader {
     /// A member that isn't in `running` may have started just after we checked. So we only conclude that it has crashed
     /// if its last event is more than this many nanoseconds older than the check.
     private static let startupGracePeriod: Int64 = 1_000_000_000
 
-    /// Adds a crash event to each lane that evidently ended in an unrecorded crash. Returns whether there were any.
+    /// Adds a crash event to each boot that evidently ended in an unrecorded crash. Returns whether there were any.
     mutating func addCrashes(in history: CausalHistory) -> Bool {
         let lastEvents = history.unexplainedLastEvents().filter { hasCrashed(after: $0, in: history) }
         for last in lastEvents {
@@ -49,15 +49,15 @@ extension HistoryLoader {
         return !lastEvents.isEmpty
     }
 
-    /// Decides whether a process crashed after the last event in its lane, trying the strongest evidence first.
+    /// Decides whether a process crashed after the last event in its boot, trying the strongest evidence first.
     private func hasCrashed(after last: Int, in history: CausalHistory) -> Bool {
-        let laneIndex = history.lane(of: last)
-        let lane = history.lanes[laneIndex]
-        let wasRestarted = history.nextStart(afterLane: laneIndex) < .max
+        let bootIndex = history.boot(of: last)
+        let boot = history.boots[bootIndex]
+        let wasRestarted = history.nextStart(afterBoot: bootIndex) < .max
         if wasRestarted { return true }
 
         // The caller may have checked which processes are running.
-        if isRunning(lane, in: history) { return false }
+        if isRunning(boot, in: history) { return false }
         if let runningCheckedAt, history.moments[last] < runningCheckedAt - Self.startupGracePeriod { return true }
 
         // A complete trace would have recorded the crash, and the remaining evidence needs timestamps.
@@ -65,46 +65,46 @@ extension HistoryLoader {
 
         // A dead process's connections close, while a frozen one's stay open. Without symptoms we can't tell the two
         // apart, so any long silence counts as a crash.
-        let recordsSymptoms = history.symptomThreshold(of: lane) != 0
+        let recordsSymptoms = history.symptomThreshold(of: boot) != 0
         guard recordsSymptoms else { return history.isQuietForTooLong(after: last) }
         return history.timeUntilCrash(after: last) != nil
     }
 
     /// A member buffers its events, so we only have them all if it stopped gracefully, or will if it's still running.
-    func mayHaveLostEnd(ofLane index: Int, in history: CausalHistory) -> Bool {
+    func mayHaveLostEnd(ofBoot index: Int, in history: CausalHistory) -> Bool {
         if isComplete { return false }
-        if let exit = history.exitEvent(ofLane: index) { return !history.isGracefulStop(exit) }
-        return !isRunning(history.lanes[index], in: history)
+        if let exit = history.exitEvent(ofBoot: index) { return !history.isGracefulStop(exit) }
+        return !isRunning(history.boots[index], in: history)
     }
 
-    private func isRunning(_ lane: Lane, in history: CausalHistory) -> Bool {
-        guard let started = history.payload(MemberStarted.self, at: lane.events.first) else { return false }
+    private func isRunning(_ boot: Boot, in history: CausalHistory) -> Bool {
+        guard let started = history.payload(MemberStarted.self, at: boot.events.first) else { return false }
         return running.contains(started.name)
     }
 
-    /// Classifies the time after each lane that stops early without a dated crash. It's a disappearance if the peers
+    /// Classifies the time after each boot that stops early without a dated crash. It's a disappearance if the peers
     /// found that the member stayed silent. If nobody reported it, a suspiciously long silence becomes a gap in which
     /// the member's state is unknown.
     func markUnexplainedEnds(in history: inout CausalHistory) {
         guard !isComplete, history.hasTimes else { return }
 
         // After an undated crash, the disappearance lasts until the restarted member has a role again.
-        for lane in history.lanes where undatedCrashes.contains(TraceOrigin(member: lane.member, epoch: lane.epoch)) {
-            let start = history.moments[lane.events.upperBound - 1]
-            history.disappearances.append(Interval(start, history.nextRole(after: lane), lane.member))
+        for boot in history.boots where undatedCrashes.contains(TraceOrigin(member: boot.member, epoch: boot.epoch)) {
+            let start = history.moments[boot.events.upperBound - 1]
+            history.disappearances.append(Interval(start, history.nextRole(after: boot), boot.member))
         }
 
         for last in history.unexplainedLastEvents() {
             // An injected fault already accounts for the silence, unless it only affects the disk.
             guard history.memberFaults(after: last).allSatisfy(\.target.isDisk) else { continue }
 
-            let lane = history.lanes[history.lane(of: last)]
+            let boot = history.boots[history.boot(of: last)]
             if history.didStaySilent(after: last) {
-                history.disappearances.append(Interval(history.moments[last], .max, lane.member))
-            } else if !isRunning(lane, in: history), !history.isReportedSilent(after: last),
+                history.disappearances.append(Interval(history.moments[last], .max, boot.member))
+            } else if !isRunning(boot, in: history), !history.isReportedSilent(after: last),
                 history.isQuietForTooLong(after: last)
             {
-                history.gaps[lane.member, default: []].append(history.moments[last] ..< .max)
+                history.gaps[boot.member, default: []].append(history.moments[last] ..< .max)
             }
         }
     }
@@ -116,12 +116,12 @@ extension CausalHistory {
     /// could mistake an idle member for a dead one.
     private static let maxHarmlessSilence: Int64 = 3_000_000_000
 
-    /// The last event of each lane that stops for no recorded reason, and whose member wasn't heard from afterward.
+    /// The last event of each boot that stops for no recorded reason, and whose member wasn't heard from afterward.
     fileprivate func unexplainedLastEvents() -> [Int] {
-        lanes.enumerated().compactMap { laneIndex, lane in
-            guard let last = lane.events.last, !isAny(of: Self.stopOrFaultKinds, last) else { return nil }
-            guard payload(MemberStarted.self, at: lane.events.first) != nil else { return nil }
-            guard exitEvent(ofLane: laneIndex) == nil, firstHeard(afterLane: laneIndex) == nil else { return nil }
+        boots.enumerated().compactMap { bootIndex, boot in
+            guard let last = boot.events.last, !isAny(of: Self.stopOrFaultKinds, last) else { return nil }
+            guard payload(MemberStarted.self, at: boot.events.first) != nil else { return nil }
+            guard exitEvent(ofBoot: bootIndex) == nil, firstHeard(afterBoot: bootIndex) == nil else { return nil }
             return last
         }
     }
@@ -131,9 +131,9 @@ extension CausalHistory {
         let silence = span.upperBound &- moments[last]
         guard silence > Self.maxHarmlessSilence else { return false }
 
-        // A member without connections records only its election timeouts, which can be far apart. But then its lane
+        // A member without connections records only its election timeouts, which can be far apart. But then its boot
         // has similar silences earlier on, so we require this one to be over twice as long as any of those.
-        let events = lanes[lane(of: last)].events
+        let events = boots[boot(of: last)].events
         let consecutivePairs = zip(events, events.dropFirst()).lazy.filter { sequences[$0] &+ 1 == sequences[$1] }
         let longestEarlierSilence = consecutivePairs.compactMap { elapsed(from: $0, to: $1) }.max() ?? 0
         return silence / 2 > longestEarlierSilence
@@ -147,16 +147,16 @@ extension TraceFault {
     package var isCrash: Bool { self == .crash || self == .tornWrite }
 }
 
-// MARK: - Lanes whose beginning is missing
+// MARK: - Boots whose beginning is missing
 
 extension HistoryLoader {
-    /// Adds a role change to each lane that has lost its beginning, if its messages reveal the role. The new event
+    /// Adds a role change to each boot that has lost its beginning, if its messages reveal the role. The new event
     /// goes at the end of the gap. Returns whether it added any.
     mutating func addRoles(in history: CausalHistory) -> Bool {
         var addedAny = false
-        for lane in history.lanes where !lane.isInferred {
-            guard let first = history.firstEventAfterInitialGap(in: lane),
-                let role = history.firstRole(of: lane.member, in: first..<lane.events.upperBound)
+        for boot in history.boots where !boot.isInferred {
+            guard let first = history.firstEventAfterInitialGap(in: boot),
+                let role = history.firstRole(of: boot.member, in: first..<boot.events.upperBound)
             else { continue }
 
             var record = history.record(at: first)
@@ -172,11 +172,11 @@ extension HistoryLoader {
 }
 
 extension CausalHistory {
-    /// The first event after a gap, or nil if the lane is intact up to the start of Raft. At least two events must be
+    /// The first event after a gap, or nil if the boot is intact up to the start of Raft. At least two events must be
     /// missing, because otherwise the added role change would fill the gap and hide it.
-    fileprivate func firstEventAfterInitialGap(in lane: Lane) -> Int? {
+    fileprivate func firstEventAfterInitialGap(in boot: Boot) -> Int? {
         var expected: UInt64 = 1
-        for event in lane.events {
+        for event in boot.events {
             if sequences[event] > expected &+ 1 { return event }
             if payload(RaftStarted.self, at: event) != nil { return nil }
             expected = sequences[event] &+ 1

@@ -33,9 +33,9 @@ struct Coverage: Sendable {
     /// The injected pauses from which the member resumed.
     private var pauses: [ClosedRange<Int64>] = []
 
-    /// Finds the gaps in a member's lanes (one per boot, oldest first). `newest` is the moment of the history's last
-    /// event. `isComplete` means that the traces come from the simulator, which has one clock and loses no events.
-    init(_ laneIndexes: some Collection<Int>, in history: CausalHistory, newest: Int64, isComplete: Bool) {
+    /// Finds the gaps in a member's boots, oldest first. `newest` is the moment of the history's last event.
+    /// `isComplete` means that the traces come from the simulator, which has one clock and loses no events.
+    init(_ bootIndexes: some Collection<Int>, in history: CausalHistory, newest: Int64, isComplete: Bool) {
         let millisecond: Int64 = 1_000_000
         if isComplete {
             maxMessageDelay = 4 * millisecond
@@ -49,19 +49,19 @@ struct Coverage: Sendable {
         guard history.hasTimes else { return }
 
         var completeUntil = Int64.min
-        var previousLaneEnd = Int64.min
-        for laneIndex in laneIndexes {
-            let lane = history.lanes[laneIndex]
-            guard let first = lane.events.first, let last = lane.events.last else { continue }
+        var previousBootEnd = Int64.min
+        for bootIndex in bootIndexes {
+            let boot = history.boots[bootIndex]
+            guard let first = boot.events.first, let last = boot.events.last else { continue }
 
             // Events and boots are both numbered from 1, so a higher first number means that something is missing.
             let lacksEarlierEvents = history.sequences[first] > 1
-            let lacksEarlierBoots = previousLaneEnd == .min && lane.epoch.rawValue > 1
-            if lacksEarlierEvents || lacksEarlierBoots { addGap(from: previousLaneEnd, to: history.moments[first]) }
-            previousLaneEnd = history.moments[last]
+            let lacksEarlierBoots = previousBootEnd == .min && boot.epoch.rawValue > 1
+            if lacksEarlierEvents || lacksEarlierBoots { addGap(from: previousBootEnd, to: history.moments[first]) }
+            previousBootEnd = history.moments[last]
 
-            addGaps(within: lane.events, in: history)
-            let pausedSince = addPauses(within: lane.events, in: history)
+            addGaps(within: boot.events, in: history)
+            let pausedSince = addPauses(within: boot.events, in: history)
 
             if history.isProcessExit(last) {
                 // A member that's down has nothing to record, and a restart would have flushed its first event at once.
@@ -81,7 +81,7 @@ struct Coverage: Sendable {
         gaps.append(min(start, end)...end)
     }
 
-    /// Adds a gap wherever a lane skips sequence numbers, or has a `Gap` event to say that events were dropped.
+    /// Adds a gap wherever a boot skips sequence numbers, or has a `Gap` event to say that events were dropped.
     private mutating func addGaps(within events: Range<Int>, in history: CausalHistory) {
         for event in events.dropFirst() where history.sequences[event] != history.sequences[event - 1] &+ 1 {
             addGap(from: history.moments[event - 1], to: history.moments[event])
@@ -92,7 +92,7 @@ struct Coverage: Sendable {
         }
     }
 
-    /// Adds a lane's completed pauses. If the lane ends during a pause, returns when that pause began.
+    /// Adds a boot's completed pauses. If the boot ends during a pause, returns when that pause began.
     private mutating func addPauses(within events: Range<Int>, in history: CausalHistory) -> Int64? {
         var pausedSince: Int64?
         for event in history.events(of: EventKinds(FaultInjected.kind), in: events) {
@@ -107,7 +107,7 @@ struct Coverage: Sendable {
         return pausedSince
     }
 
-    /// Adds a gap for the buffered events that a crash lost. `first` is the lane's first event, `last` its exit.
+    /// Adds a gap for the buffered events that a crash lost. `first` is the boot's first event, `last` its exit.
     private mutating func addGapIfCrashed(first: Int, last: Int, in history: CausalHistory) {
         guard flushDelay > 0, !history.isGracefulStop(last) else { return }
         let lastRecorded = history.moments[max(first, last - 1)]

@@ -16,9 +16,9 @@
 // add its receive event. We read causes before effects (DisplayOrder.swift) and only add receives for sends that we've
 // already read, so the new events can't create a cycle in the causal order.
 //
-// The new events form a lane (normally one boot of a member) with epoch 0, which diagrams mark as inferred. Its times
-// are estimates, and it has no details about requests, keys or disks. It doesn't show restarts either, so when a leader
-// turns up in another role, we can't tell whether it stepped down or crashed, and we claim neither.
+// The new events form a boot with epoch 0, which diagrams mark as inferred. Its times are estimates, and it has no
+// details about requests, keys or disks. It doesn't show restarts either, so when a leader turns up in another role, we
+// can't tell whether it stepped down or crashed, and we claim neither.
 //
 // SHOWN BY   InferredMemberTests, Tests/Processes/Visualizer/test_cluster_pictures.py
 // READ NEXT  MemberLife.swift
@@ -26,13 +26,13 @@
 package import Identifiers
 import Trace
 
-extension Lane {
-    /// Whether this lane's events were deduced from other members' traces. Real boots are numbered from 1.
+extension Boot {
+    /// Whether this boot's events were deduced from other members' traces. Real boots are numbered from 1.
     package var isInferred: Bool { epoch.rawValue == 0 }
 }
 
 extension CausalHistory {
-    package func isInferred(_ member: MemberID) -> Bool { lanes.contains { $0.member == member && $0.isInferred } }
+    package func isInferred(_ member: MemberID) -> Bool { boots.contains { $0.member == member && $0.isInferred } }
 }
 
 /// Derives trace records for the members that have none.
@@ -98,7 +98,7 @@ struct InferredMembers {
                 awaitingFsync[departure, default: []].append(pending)
             }
         case .raftMessageTransmitted(let transmitted):
-            let sendEvent = history.event(transmitted.sent, inLane: history.lane(of: event))
+            let sendEvent = history.event(transmitted.sent, inBoot: history.boot(of: event))
             guard let sent = history.payload(RaftMessageSent.self, at: sendEvent) else { return }
             enqueue(PendingMessage(message: sent.message, name: name, sentAt: moment))
         case .raftMessageReceived(let received):
@@ -334,8 +334,8 @@ struct InferredMembers {
     /// Looks ahead to a traced member's state once it has handled the message that arrived at `receiveEvent`.
     private func replica(of member: MemberID, afterHandling receiveEvent: Int) -> Replica {
         var replica = traced[member] ?? Replica(member)
-        let laneEnd = history.lanes[history.lane(of: receiveEvent)].events.upperBound
-        let end = min(receiveEvent + Self.lookaheadLimit, laneEnd)
+        let bootEnd = history.boots[history.boot(of: receiveEvent)].events.upperBound
+        let end = min(receiveEvent + Self.lookaheadLimit, bootEnd)
         for event in stride(from: receiveEvent + 1, to: end, by: 1) {
             let record = history.record(at: event)
             if case .raftMessageReceived = record.event { break }

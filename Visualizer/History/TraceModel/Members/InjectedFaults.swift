@@ -98,12 +98,12 @@ extension CausalHistory {
     func findFaults() -> [Fault] {
         var faults: [Fault] = []
         var activeIndexes: [Int] = []
-        for (laneIndex, lane) in lanes.enumerated() {
-            // A lane is one boot of a member. Active faults carry over to its next boot, whose first event ends them.
-            if laneIndex > 0, lanes[laneIndex - 1].member != lane.member { activeIndexes = [] }
+        for (bootIndex, boot) in boots.enumerated() {
+            // Active faults carry over to a member's next boot, whose first event ends them.
+            if bootIndex > 0, boots[bootIndex - 1].member != boot.member { activeIndexes = [] }
 
-            let restarts = eventsAfterGaps.filter(lane.events.contains).union(lane.events.prefix(1))
-            for event in restarts.union(events(of: Self.faultKinds, in: lane.events)).sorted() {
+            let restarts = eventsAfterGaps.filter(boot.events.contains).union(boot.events.prefix(1))
+            for event in restarts.union(events(of: Self.faultKinds, in: boot.events)).sorted() {
                 // A start or exit ends all faults. So does a gap in the trace, since they may have ended during it.
                 let endsAllFaults = restarts.contains(event) || isProcessExit(event)
                 let carriedOver = endsAllFaults ? [] : activeIndexes.map { faults[$0].target }
@@ -118,7 +118,7 @@ extension CausalHistory {
                 let since = recordedMoment(of: event, during: pause)
                 for target in broken where !carriedOver.contains(target) {
                     activeIndexes.append(faults.count)
-                    faults.append(Fault(member: lane.member, target: target, begin: event, since: since))
+                    faults.append(Fault(member: boot.member, target: target, begin: event, since: since))
                 }
             }
         }
@@ -150,9 +150,9 @@ extension CausalHistory {
         var removals: [MemberID: Int64] = [:]
         var newestChange = LogIndex.zero
         var finalMembers: Set<MemberID> = []
-        for lane in lanes {
+        for boot in boots {
             var previousMembers: Set<MemberID> = []
-            for event in events(of: EventKinds(ConfigurationChanged.kind, RaftStarted.kind), in: lane.events) {
+            for event in events(of: EventKinds(ConfigurationChanged.kind, RaftStarted.kind), in: boot.events) {
                 let change = payload(ConfigurationChanged.self, at: event)
                 let configuration = change?.configuration ?? payload(RaftStarted.self, at: event)?.configuration
                 guard let configuration else { continue }

@@ -43,14 +43,13 @@ extension CausalHistory {
 
     /// The members whose traces can't show symptoms, because an earlier version or a bare Raft node wrote them.
     package var membersWithoutSymptoms: [MemberID] {
-        let unmonitored = lanes.filter { payload(MemberStarted.self, at: $0.events.first)?.symptomThreshold == 0 }
+        let unmonitored = boots.filter { payload(MemberStarted.self, at: $0.events.first)?.symptomThreshold == 0 }
         return Set(unmonitored.map(\.member)).sorted()
     }
 
-    /// How long a symptom had to last to be reported in a lane (one boot of one member). It's 0 if that process didn't
-    /// monitor symptoms.
-    func symptomThreshold(of lane: Lane) -> Int64 {
-        let started = payload(MemberStarted.self, at: lane.events.first)
+    /// How long a symptom had to last to be reported in a boot. It's 0 if that process didn't monitor symptoms.
+    func symptomThreshold(of boot: Boot) -> Int64 {
+        let started = payload(MemberStarted.self, at: boot.events.first)
         return Self.nanoseconds(milliseconds: started?.symptomThreshold ?? 0)
     }
 
@@ -68,16 +67,16 @@ extension CausalHistory {
 
         // An idle member only knows to within a tick when it stalled. For an injected pause, we have the exact time.
         let pauses = stallsFromInjectedPauses
-        let observed = lanes.indices.flatMap(findSymptoms).map { symptom in
+        let observed = boots.indices.flatMap(findSymptoms).map { symptom in
             let pause = pauses.first { $0.value == symptom.value && symptom.contains($0.start) }
             return Interval(pause?.start ?? symptom.start, symptom.end, symptom.value)
         }
         return (observed + pauses).sorted { $0.start < $1.start }
     }
 
-    private func findSymptoms(inLane laneIndex: Int) -> [Interval<Symptom>] {
-        let lane = lanes[laneIndex]
-        let reportsSymptoms = symptomThreshold(of: lane) != 0
+    private func findSymptoms(inBoot bootIndex: Int) -> [Interval<Symptom>] {
+        let boot = boots[bootIndex]
+        let reportsSymptoms = symptomThreshold(of: boot) != 0
         var intervals: [Interval<Symptom>] = []
         var latestIndexes: [Symptom: Int] = [:]
 
@@ -87,7 +86,7 @@ extension CausalHistory {
             }
         }
 
-        for event in lane.events {
+        for event in boot.events {
             // A symptom may have ended during a gap in the trace. If it didn't, its next report will cover the gap.
             if !latestIndexes.isEmpty, eventsAfterGaps.contains(event) { endActiveSymptoms(at: moments[event - 1]) }
 
@@ -95,9 +94,9 @@ extension CausalHistory {
             if report == nil, !reportsSymptoms { report = alarmAsSymptom(at: event) }
             guard let report else { continue }
 
-            let symptom = Symptom(observer: lane.member, kind: report.symptom, peer: report.peer)
+            let symptom = Symptom(observer: boot.member, kind: report.symptom, peer: report.peer)
             let duration = Self.nanoseconds(milliseconds: report.milliseconds)
-            let start = max(moments[lane.events.lowerBound], moments[event] - duration)
+            let start = max(moments[boot.events.lowerBound], moments[event] - duration)
             let end = symptomEnd(of: report, at: event)
 
             // Update the symptom's latest interval if it's still open or has only just ended, or else start one.
@@ -109,7 +108,7 @@ extension CausalHistory {
             }
         }
 
-        let processEnd = exitEvent(ofLane: laneIndex).map(moment) ?? nextStart(afterLane: laneIndex)
+        let processEnd = exitEvent(ofBoot: bootIndex).map(moment) ?? nextStart(afterBoot: bootIndex)
         endActiveSymptoms(at: processEnd)
         return intervals
     }
@@ -143,7 +142,7 @@ extension CausalHistory {
         return faults.filter(isPause).compactMap { pause in
             let resumedAt = pause.end.map(moment)
             let duration = (resumedAt ?? traceEnd) - pause.since
-            guard duration >= symptomThreshold(of: lanes[lane(of: pause.begin)]) else { return nil }
+            guard duration >= symptomThreshold(of: boots[boot(of: pause.begin)]) else { return nil }
             return Interval(pause.since, resumedAt ?? .max, Symptom(observer: pause.member, kind: .processStalled))
         }
     }
@@ -160,9 +159,9 @@ extension CausalHistory {
         if isLeading(at: silence.start + Self.traceLag) || isLeading(at: silence.end - Self.traceLag) { return false }
 
         // Search the peer's trace for the ignored request, around the time that the silence began.
-        for lane in lanes where lane.member == silence.value.peer {
-            let first = lane.events.partitioningIndex { moments[$0] > silence.start - Self.reportTolerance }
-            let nearby = lane.events[first...].prefix { moments[$0] < silence.start + Self.traceLag }
+        for boot in boots where boot.member == silence.value.peer {
+            let first = boot.events.partitioningIndex { moments[$0] > silence.start - Self.reportTolerance }
+            let nearby = boot.events[first...].prefix { moments[$0] < silence.start + Self.traceLag }
             if nearby.contains(where: { payload(VoteIgnored.self, at: $0)?.candidate == observer }) { return true }
         }
         return false
@@ -201,7 +200,7 @@ extension CausalHistory {
 
         // The member died just before its connections closed, taking its last few events with it. A much later report
         // comes from a peer that was slow to notice, unless the member was frozen first and killed later.
-        let threshold = symptomThreshold(of: lanes[lane(of: lastEvent)])
+        let threshold = symptomThreshold(of: boots[boot(of: lastEvent)])
         let wasSilent = reports.contains { $0.contains(closedAt - threshold) }
         let justBeforeClose = closedAt - Self.nanoseconds(milliseconds: 1)
         let delay = max(0, justBeforeClose - lastMoment)
@@ -210,7 +209,7 @@ extension CausalHistory {
 
     /// Whether a peer found a member silent between its last event and its restart, if any.
     func isReportedSilent(after lastEvent: Int) -> Bool {
-        let restart = nextStart(afterLane: lane(of: lastEvent))
+        let restart = nextStart(afterBoot: boot(of: lastEvent))
         return symptoms.contains { symptom in
             guard symptom.value.isSilence, symptom.value.peer == member(at: lastEvent) else { return false }
             return symptom.start < restart && symptom.end > moments[lastEvent] + Self.traceLag
@@ -219,14 +218,14 @@ extension CausalHistory {
 
     /// Whether a peer noticed as soon as the member went silent, and so would also have seen its connections close.
     func isSilenceWitnessed(after lastEvent: Int) -> Bool {
-        let earliestReport = moments[lastEvent] + symptomThreshold(of: lanes[lane(of: lastEvent)])
+        let earliestReport = moments[lastEvent] + symptomThreshold(of: boots[boot(of: lastEvent)])
         return symptoms.contains { $0.value.peer == member(at: lastEvent) && $0.contains(earliestReport) }
     }
 
     /// Whether a peer found a member silent, and the member also recorded nothing for longer than a running one could.
     func didStaySilent(after lastEvent: Int) -> Bool {
         let member = member(at: lastEvent)
-        let threshold = symptomThreshold(of: lanes[lane(of: lastEvent)])
+        let threshold = symptomThreshold(of: boots[boot(of: lastEvent)])
         let leader = roles(after: lastEvent)[member]?.leader ?? MemberID.none
         let hasReportedSilentLeader = symptoms.contains {
             $0.value.observer == member && $0.value.kind == .leaderSilent && $0.contains(moments[lastEvent])
@@ -240,7 +239,7 @@ extension CausalHistory {
             maxQuietTime = max(Self.connectionTimeout, Self.thresholdsPerCampaign * threshold)
         }
 
-        let quietUntil = min(span.upperBound, nextStart(afterLane: lane(of: lastEvent)))
+        let quietUntil = min(span.upperBound, nextStart(afterBoot: boot(of: lastEvent)))
         return quietUntil - moments[lastEvent] > maxQuietTime && isReportedSilent(after: lastEvent)
     }
 }

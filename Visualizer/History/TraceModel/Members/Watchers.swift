@@ -6,7 +6,7 @@
 // Watch IDs aren't unique across a cluster, so we identify a watcher by the event that created it.
 // `CausalHistory.watchers` maps each event about a watcher to that event.
 //
-// READ NEXT  RequestPaths.swift
+// READ NEXT  RequestEvents.swift
 
 package import Identifiers
 package import Trace

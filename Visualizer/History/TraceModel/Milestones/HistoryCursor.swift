@@ -6,7 +6,7 @@
 //
 //     CausalHistory --> HistoryCursor --> AnnotatedEvent, EventContext --> event list, replay page
 //
-// READ NEXT  Milestone.swift
+// READ NEXT  EventMeaning.swift
 
 package import Identifiers
 package import Trace
@@ -19,7 +19,7 @@ package struct AnnotatedEvent: Sendable {
     package let position: Int
     package let record: TraceRecord
     /// Nil for messages and bookkeeping.
-    package let milestone: Milestone?
+    package let meaning: EventMeaning?
     /// The network links that the event cut or healed, if any.
     package let linkChange: CutLinks.Change?
 
@@ -88,13 +88,13 @@ package struct HistoryCursor: Sendable {
         let member = record.member
 
         // Classify the event before applying it, because its meaning depends on the member's previous role.
-        let milestone = Milestone(record.event, earlierRole: replicas[member]?.role)
+        let meaning = EventMeaning(record.event, earlierRole: replicas[member]?.role)
         replicas[member, default: Replica(member)].apply(record.event)
         if case .raftStarted(let started) = record.event { initialCommits[member] = started.commit }
 
         let linkChange = links.apply(record)
         return AnnotatedEvent(
-            event: displayed.event, position: displayed.position, record: record, milestone: milestone,
+            event: displayed.event, position: displayed.position, record: record, meaning: meaning,
             linkChange: linkChange)
     }
 

@@ -29,8 +29,8 @@ import Bytes
 package import Identifiers
 package import Trace
 
-/// One boot of one member. A diagram usually draws it as one horizontal line.
-package struct Lane: Hashable, Sendable {
+/// One process of one member, from its start until it stopped or crashed.
+package struct Boot: Hashable, Sendable {
     package let member: MemberID
     /// Which boot this is, counting from 1. The member's boots in other clusters don't count.
     package let epoch: BootEpoch
@@ -55,17 +55,17 @@ package struct EventKinds: Sendable {
 /// All events of one cluster's traced members, with their causal order.
 ///
 /// There can be a million events, so they aren't stored as objects. An event is just an `Int`, an index into a few
-/// parallel arrays in which each lane's events are contiguous. Its full record takes about 30 bytes in a shared buffer
+/// parallel arrays in which each boot's events are contiguous. Its full record takes about 30 bytes in a shared buffer
 /// and is decoded on demand:
 ///
-///     event        0   1   2   3 | 4   5   6 ...      lane by lane, each lane sorted by sequence number
+///     event        0   1   2   3 | 4   5   6 ...      boot by boot, each boot sorted by sequence number
 ///     sequences    1   2   3   4 | 1   2   3
 ///     kinds       21  24  22  37 |21  24  38          event kinds, searchable without decoding
 ///     partners     -   -   -   6 | -   -   3          the other end of a message
 ///     lamport      1   2   3   4 | 1   2   5
 package struct CausalHistory: Sendable {
     /// Sorted by member, then by boot.
-    package let lanes: [Lane]
+    package let boots: [Boot]
     /// All the events, with causes before effects. Events recorded while a member was paused are moved to the end of
     /// the pause, because no other member could notice them earlier (DisplayOrder.swift).
     package internal(set) var order: [Int32]
@@ -101,7 +101,7 @@ package struct CausalHistory: Sendable {
 
     // MARK: - Event storage
 
-    /// Each event's sequence number within its lane.
+    /// Each event's sequence number within its boot.
     package let sequences: [UInt64]
     /// Each event's kind number.
     let kinds: [UInt8]
@@ -110,7 +110,7 @@ package struct CausalHistory: Sendable {
     let records: ByteSlice
     /// For a receive event, the send event. For a send event, the first receive event. Otherwise, or if unknown, -1.
     let partners: [Int32]
-    /// The event that each event must follow besides the previous one in its lane, or -1. A receive event follows the
+    /// The event that each event must follow besides the previous one in its boot, or -1. A receive event follows the
     /// event at which its message left (MessageMatching.swift), and a boot's first event follows the previous boot.
     let dependencies: [Int32]
     let lamport: [UInt32]
@@ -130,8 +130,8 @@ package struct CausalHistory: Sendable {
     var moments: [Int64] = []
     /// The range from the earliest moment to the latest.
     package internal(set) var span: ClosedRange<Int64> = 0...0
-    /// How each lane's clock relates to those moments. Empty without timestamps.
-    var clocks: [LaneClock] = []
+    /// How each boot's clock relates to those moments. Empty without timestamps.
+    var clocks: [BootClock] = []
     /// Trouble that the members observed, such as a silent peer, oldest first (Symptoms.swift).
     var symptoms: [Interval<Symptom>] = []
     /// The periods in which a member recorded nothing and its peers found it silent (UnrecordedEvents.swift).
@@ -144,8 +144,8 @@ package struct CausalHistory: Sendable {
     var roles: [RoleInterval] = []
     /// The events at which a trace resumes after losing some.
     var eventsAfterGaps: Set<Int> = []
-    /// The lanes whose last events may never have been written, as happens when a member is killed.
-    var unfinishedLanes: Set<Int> = []
+    /// The boots whose last events may never have been written, as happens when a member is killed.
+    var unfinishedBoots: Set<Int> = []
     /// The periods in which each member's state is unknown.
     var gaps: [MemberID: [Range<Int64>]] = [:]
     /// For each member that was removed from the cluster, the moment at which anyone first applied the removal.
@@ -175,8 +175,8 @@ package struct CausalHistory: Sendable {
 
     package var count: Int { kinds.count }
 
-    /// The index of the lane that contains an event.
-    package func lane(of event: Int) -> Int { CausalOrder.lane(of: event, in: lanes) }
+    /// The index of the boot that contains an event.
+    package func boot(of event: Int) -> Int { CausalOrder.boot(of: event, in: boots) }
 
     /// Checks an event's kind without decoding its record.
     package func isAny(of wanted: EventKinds, _ event: Int) -> Bool { wanted.contains(kinds[event]) }
@@ -226,8 +226,8 @@ package struct CausalHistory: Sendable {
     }
 
     /// The event with this sequence number, or nil if it is missing from the traces.
-    package func event(_ sequence: EventSequence, inLane lane: Int) -> Int? {
-        let events = lanes[lane].events
+    package func event(_ sequence: EventSequence, inBoot boot: Int) -> Int? {
+        let events = boots[boot].events
 
         // Usually no number is missing, so the position can be computed. Otherwise, use binary search.
         let guess = events.lowerBound &+ Int(clamping: sequence.rawValue) &- 1
@@ -236,10 +236,10 @@ package struct CausalHistory: Sendable {
         return position < events.upperBound && sequences[position] == sequence.rawValue ? position : nil
     }
 
-    /// The events before this one in its lane, newest first. The sequence stops after `limit` events or at a gap,
+    /// The events before this one in its boot, newest first. The sequence stops after `limit` events or at a gap,
     /// because the missing events may have changed anything.
     func earlier(than event: Int, within limit: Int) -> some Sequence<Int> {
-        let first = max(lanes[lane(of: event)].events.lowerBound, event - limit)
+        let first = max(boots[boot(of: event)].events.lowerBound, event - limit)
         let newestFirst = (first..<event).reversed()
         return newestFirst.lazy.prefix { [sequences] in sequences[$0] &+ 1 == sequences[$0 + 1] }
     }
@@ -252,11 +252,11 @@ package struct CausalHistory: Sendable {
 
     /// Decodes the full record of an event.
     package func record(at event: Int) -> TraceRecord {
-        let lane = lanes[self.lane(of: event)]
+        let boot = boots[self.boot(of: event)]
         let record = records[offsets[event]..<offsets[event + 1]]
         do {
             return try TraceRecord(
-                compact: record.view, from: TraceOrigin(member: lane.member, epoch: lane.epoch),
+                compact: record.view, from: TraceOrigin(member: boot.member, epoch: boot.epoch),
                 at: time(of: event))
         } catch {
             preconditionFailure("TraceModel-H1: an event that was kept cannot be read: \(error)")

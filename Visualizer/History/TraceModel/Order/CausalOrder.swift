@@ -1,17 +1,17 @@
 // CausalOrder.swift: ordering events by Lamport timestamp, so that causes come before their effects.
 //
-// Events are grouped into lanes, one for each boot of a member. An event comes after the previous one in its lane, and
-// may also depend on an event in another lane. Receiving a message, for example, depends on sending it. An event's
+// Events are grouped by boot, which is one process of one member. An event comes after the previous one in its boot,
+// and may also depend on an event in another boot. Receiving a message, for example, depends on sending it. An event's
 // Lamport timestamp is one more than the larger of those two predecessors' timestamps:
 //
 //     n1    1 ---> 2 ---> 3
 //                          \
 //     n2    1 ---> 2 -----> 4 ---> 5          4 = 1 + the larger of 3 (the send) and 2 (the previous event)
 //
-// We work along one lane at a time. If we reach an event whose dependency has no timestamp yet, the lane waits until it
+// We work along one boot at a time. If we reach an event whose dependency has no timestamp yet, the boot waits until it
 // does, and we switch to another. The work is linear in the number of events.
 //
-// If every unfinished lane is waiting, the dependencies form a cycle. Real machines can't produce one, but files can,
+// If every unfinished boot is waiting, the dependencies form a cycle. Real machines can't produce one, but files can,
 // for example when traces from two runs get mixed up. We then drop one dependency, report it and continue.
 //
 // READ NEXT  HistoryLoader.swift
@@ -24,25 +24,25 @@ struct CausalOrder {
     private static let noDependency: Int32 = -1
     private static let noTimestamp: UInt32 = 0
 
-    private let lanes: [Lane]
+    private let boots: [Boot]
     /// Each event's Lamport timestamp, or `noTimestamp` if it hasn't been computed yet.
     private(set) var timestamps: [UInt32]
-    /// The event that each event must follow besides the previous one in its lane, or `noDependency`.
+    /// The event that each event must follow besides the previous one in its boot, or `noDependency`.
     private(set) var dependencies: [Int32]
-    /// For each lane, the first event that has no timestamp yet.
+    /// For each boot, the first event that has no timestamp yet.
     private var cursors: [Int]
-    /// For an event without a timestamp, the lanes that can't continue until it gets one.
-    private var waitingLanes: [Int: [Int]] = [:]
+    /// For an event without a timestamp, the boots that can't continue until it gets one.
+    private var waitingBoots: [Int: [Int]] = [:]
 
-    /// `lanes` must be sorted by member and then by boot, and hold `count` events in total.
-    init(lanes: [Lane], count: Int) {
-        self.lanes = lanes
+    /// `boots` must be sorted by member and then by epoch, and hold `count` events in total.
+    init(boots: [Boot], count: Int) {
+        self.boots = boots
         timestamps = Array(repeating: Self.noTimestamp, count: count)
         dependencies = Array(repeating: Self.noDependency, count: count)
-        cursors = lanes.map(\.events.lowerBound)
+        cursors = boots.map(\.events.lowerBound)
 
         // A restart comes after everything the member did in its previous boot.
-        for (earlier, later) in zip(lanes, lanes.dropFirst()) where earlier.member == later.member {
+        for (earlier, later) in zip(boots, boots.dropFirst()) where earlier.member == later.member {
             if let last = earlier.events.last, let first = later.events.first { dependencies[first] = Int32(last) }
         }
     }
@@ -56,41 +56,41 @@ struct CausalOrder {
     /// Computes all the timestamps. Returns the events whose dependency was dropped to break a cycle.
     mutating func assignTimestamps() -> [Int] {
         var detachedEvents: [Int] = []
-        var readyLanes = Array(lanes.indices.reversed())
+        var readyBoots = Array(boots.indices.reversed())
         while true {
-            while let lane = readyLanes.popLast() { advance(lane, readyLanes: &readyLanes) }
+            while let boot = readyBoots.popLast() { advance(boot, readyBoots: &readyBoots) }
 
-            // No lane can continue, so either they've all finished or there's a cycle. We always unblock the first
-            // stuck lane, so that the same traces give the same result.
-            let stuckLane = lanes.indices.first { cursors[$0] < lanes[$0].events.upperBound }
-            guard let stuckLane else { return detachedEvents }
-            let event = cursors[stuckLane]
+            // No boot can continue, so either they've all finished or there's a cycle. We always unblock the first
+            // stuck boot, so that the same traces give the same result.
+            let stuckBoot = boots.indices.first { cursors[$0] < boots[$0].events.upperBound }
+            guard let stuckBoot else { return detachedEvents }
+            let event = cursors[stuckBoot]
             detachedEvents.append(event)
-            waitingLanes[Int(dependencies[event])]?.removeAll { $0 == stuckLane }
+            waitingBoots[Int(dependencies[event])]?.removeAll { $0 == stuckBoot }
             dependencies[event] = Self.noDependency
-            readyLanes.append(stuckLane)
+            readyBoots.append(stuckBoot)
         }
     }
 
-    /// Assigns timestamps along a lane until it ends or has to wait. Pushes any lanes it unblocks onto `readyLanes`.
-    private mutating func advance(_ lane: Int, readyLanes: inout [Int]) {
-        let events = lanes[lane].events
-        while cursors[lane] < events.upperBound {
-            let event = cursors[lane]
+    /// Assigns timestamps along a boot until it ends or has to wait. Pushes any boots it unblocks onto `readyBoots`.
+    private mutating func advance(_ boot: Int, readyBoots: inout [Int]) {
+        let events = boots[boot].events
+        while cursors[boot] < events.upperBound {
+            let event = cursors[boot]
             var latestPredecessor: UInt32 = event > events.lowerBound ? timestamps[event - 1] : 0
             if dependencies[event] != Self.noDependency {
                 let dependency = Int(dependencies[event])
                 if timestamps[dependency] == Self.noTimestamp {
-                    waitingLanes[dependency, default: []].append(lane)
+                    waitingBoots[dependency, default: []].append(boot)
                     return
                 }
                 latestPredecessor = max(latestPredecessor, timestamps[dependency])
             }
 
             timestamps[event] = latestPredecessor + 1
-            cursors[lane] += 1
-            if !waitingLanes.isEmpty, let unblocked = waitingLanes.removeValue(forKey: event) {
-                readyLanes += unblocked.reversed()
+            cursors[boot] += 1
+            if !waitingBoots.isEmpty, let unblocked = waitingBoots.removeValue(forKey: event) {
+                readyBoots += unblocked.reversed()
             }
         }
     }
@@ -113,9 +113,9 @@ struct CausalOrder {
         return order
     }
 
-    /// The index of the lane that contains an event.
-    static func lane(of event: Int, in lanes: [Lane]) -> Int {
-        lanes.partitioningIndex { $0.events.lowerBound > event } - 1
+    /// The index of the boot that contains an event.
+    static func boot(of event: Int, in boots: [Boot]) -> Int {
+        boots.partitioningIndex { $0.events.lowerBound > event } - 1
     }
 }
 

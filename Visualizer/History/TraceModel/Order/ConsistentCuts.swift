@@ -1,9 +1,9 @@
 // ConsistentCuts.swift: the state of all members at one moment.
 //
 // Machines don't share a clock, so "the state of the cluster at 12:00:00" isn't well defined. What we can define is a
-// cut, which divides each lane (the events from one boot of one member) into a past and a future. A cut is consistent
-// if it contains no effect without its cause, so every message received before the cut was also sent before it. An
-// observer who could see all the members at once would only ever see consistent cuts.
+// cut, which divides the events of each boot into a past and a future. A cut is consistent if it contains no effect
+// without its cause, so every message received before the cut was also sent before it. An observer who could see all
+// the members at once would only ever see consistent cuts.
 //
 //     n1    1 ---> 2 ---> 3 -|-> 4             this cut is consistent: the message sent at 3 is in flight
 //                          \
@@ -20,14 +20,14 @@
 package import Identifiers
 package import Trace
 
-/// A point in the history, given by how far each lane has advanced.
+/// A point in the history, given by how far each boot has advanced.
 package struct Cut: Hashable, Sendable {
-    /// For each lane, the index just past the last event that the cut includes.
+    /// For each boot, the index just past the last event that the cut includes.
     package var ends: [Int]
 }
 
 /// The state of all members at a cut.
-package struct ClusterState: Hashable, Sendable {
+package struct CutState: Hashable, Sendable {
     /// Each member's Raft state: role, term, log, commit and applied index, and a leader's progress for each follower.
     package internal(set) var replicas: [MemberID: Replica] = [:]
     /// Each member's key-value store.
@@ -46,32 +46,32 @@ package struct ClusterState: Hashable, Sendable {
 extension CausalHistory {
     /// The cut that includes the first `count` events in the causal order.
     package func cut(prefix count: Int) -> Cut {
-        var ends = lanes.map(\.events.lowerBound)
+        var ends = boots.map(\.events.lowerBound)
         for event in order.prefix(count) {
-            let lane = self.lane(of: Int(event))
-            ends[lane] = max(ends[lane], Int(event) + 1)
+            let boot = self.boot(of: Int(event))
+            ends[boot] = max(ends[boot], Int(event) + 1)
         }
         return Cut(ends: ends)
     }
 
     /// The cut that includes every event.
-    package var finalCut: Cut { Cut(ends: lanes.map(\.events.upperBound)) }
+    package var finalCut: Cut { Cut(ends: boots.map(\.events.upperBound)) }
 
     /// Whether every effect in the cut has its cause in the cut.
     package func isConsistent(_ cut: Cut) -> Bool { consistentPart(of: cut) == cut }
 
     /// The largest consistent cut that's contained in `cut`.
     private func consistentPart(of cut: Cut) -> Cut {
-        // End each lane just before its first event whose cause is outside the cut. That can remove the causes of
-        // events in other lanes, so repeat until nothing changes.
+        // End each boot just before its first event whose cause is outside the cut. That can remove the causes of
+        // events in other boots, so repeat until nothing changes.
         var trimmed = cut
         var previous: Cut
         repeat {
             previous = trimmed
-            for (laneIndex, lane) in lanes.enumerated() {
-                let included = lane.events.lowerBound..<trimmed.ends[laneIndex]
+            for (bootIndex, boot) in boots.enumerated() {
+                let included = boot.events.lowerBound..<trimmed.ends[bootIndex]
                 if let effect = included.first(where: { hasDependency($0, outside: trimmed) }) {
-                    trimmed.ends[laneIndex] = effect
+                    trimmed.ends[bootIndex] = effect
                 }
             }
         } while trimmed != previous
@@ -80,18 +80,18 @@ extension CausalHistory {
 
     private func hasDependency(_ event: Int, outside cut: Cut) -> Bool {
         let dependency = Int(dependencies[event])
-        return dependency >= 0 && dependency >= cut.ends[lane(of: dependency)]
+        return dependency >= 0 && dependency >= cut.ends[boot(of: dependency)]
     }
 
     /// Replays the events up to a cut, and returns the resulting state of every member.
-    package func state(at requestedCut: Cut) -> ClusterState {
+    package func state(at requestedCut: Cut) -> CutState {
         // Even a prefix of `order` can be inconsistent. If a corrupt trace has lost the end of a pause, that member's
         // later events get moved after their effects (DisplayOrder.swift). So we trim the cut first (TraceModel-U1).
         let cut = consistentPart(of: requestedCut)
 
-        var state = ClusterState()
-        for (lane, end) in zip(lanes, cut.ends) {
-            for event in lane.events.lowerBound..<end { state.apply(record(at: event)) }
+        var state = CutState()
+        for (boot, end) in zip(boots, cut.ends) {
+            for event in boot.events.lowerBound..<end { state.apply(record(at: event)) }
         }
         return state
     }

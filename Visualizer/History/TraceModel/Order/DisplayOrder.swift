@@ -3,8 +3,8 @@
 // Causality leaves the order of many events open. `CausalHistory.order` then puts the event with the shorter chain of
 // causes first, which can be misleading: a quiet member has short chains, so its election timeout would come before the
 // crash that led to it. Timestamps usually show the real order, but two machines' clocks may differ by hours. So we
-// give each event a corrected timestamp, called its moment. Clocks measure the durations within a lane (one boot of one
-// member), and messages line the lanes up:
+// give each event a corrected timestamp, called its moment. Clocks measure the durations within a boot, and messages
+// line the boots up:
 //
 //     n1   10:00:00 sends      10:00:07 crashes
 //              \
@@ -33,8 +33,8 @@ extension CausalHistory {
         package let moment: Int64
     }
 
-    /// The events of some kinds, or all of them, sorted by moment. Causes come before effects. The events in `extra` are
-    /// included whatever their kind.
+    /// The events of some kinds, or all of them, sorted by moment. Causes come before effects. The events in `extra`
+    /// are included whatever their kind.
     package func displayOrder(of wanted: EventKinds? = nil, and extra: Set<Int> = []) -> [DisplayedEvent] {
         var isIncluded = [Bool](repeating: wanted == nil, count: count)
         for event in events(of: wanted ?? EventKinds(), in: 0..<count) + extra { isIncluded[event] = true }
@@ -62,19 +62,19 @@ extension CausalHistory {
 
     /// The cut that includes an event and everything displayed before it.
     package func cut(through event: Int) -> Cut {
-        let ends = lanes.map { lane in lane.events.partitioningIndex { isDisplayed(event, before: $0) } }
+        let ends = boots.map { boot in boot.events.partitioningIndex { isDisplayed(event, before: $0) } }
         return Cut(ends: ends)
     }
 
     // MARK: - Computing moments
 
-    /// Fills in `moments`, `span` and `clocks`, and adjusts `order` for pauses. `sharesClock` means that all the members are
-    /// known to be on one machine.
+    /// Fills in `moments`, `span` and `clocks`, and adjusts `order` for pauses. `sharesClock` means that all the
+    /// members are known to be on one machine.
     mutating func computeDisplayOrder(sharesClock: Bool) {
         if !hasTimes {
             moments = logicalMoments()
         } else if sharesClock {
-            clocks = lanes.map { _ in LaneClock(error: 0) }
+            clocks = boots.map { _ in BootClock(error: 0) }
             moments = correctedMoments(from: times.compactMap { $0?.wall }, sharesClock: true)
         } else {
             let localTimes = steadyLocalTimes()
@@ -85,12 +85,12 @@ extension CausalHistory {
         postponePausedEvents()
     }
 
-    /// Each event's time by its own process's clock. The wall clock can jump, so we only use it for a lane's first
+    /// Each event's time by its own process's clock. The wall clock can jump, so we only use it for a boot's first
     /// event and follow the monotonic clock from there.
     private func steadyLocalTimes() -> [Int64] {
         var localTimes = times.compactMap { $0?.wall }
-        for lane in lanes {
-            for event in lane.events.dropFirst() {
+        for boot in boots {
+            for event in boot.events.dropFirst() {
                 let interval = elapsed(from: event - 1, to: event) ?? 0
                 localTimes[event] = localTimes[event - 1] &+ max(0, interval)
             }
@@ -104,9 +104,9 @@ extension CausalHistory {
         var moments = localTimes
         for position in order.indices {
             let event = Int(order[position])
-            let lane = lane(of: event)
-            if event == lanes[lane].events.lowerBound {
-                moments[event] &+= clocks[lane].offset
+            let boot = boot(of: event)
+            if event == boots[boot].events.lowerBound {
+                moments[event] &+= clocks[boot].offset
             } else if sharesClock {
                 // With a shared clock we don't carry corrections forward. They add up and depend on which messages were
                 // read, so two excerpts of the same run would drift apart.
@@ -128,9 +128,9 @@ extension CausalHistory {
         // By Lamport timestamp, a restart directly follows the previous boot, however long the member was down. We show
         // it where the member next sends or receives a message instead.
         let messageKinds = [RaftMessageSent.kind.number, RaftMessageReceived.kind.number]
-        for (previousLane, lane) in zip(lanes, lanes.dropFirst()) where previousLane.member == lane.member {
-            guard let firstMessage = lane.events.first(where: { messageKinds.contains(kinds[$0]) }) else { continue }
-            for event in lane.events.lowerBound..<firstMessage { moments[event] = moments[firstMessage] }
+        for (previousBoot, boot) in zip(boots, boots.dropFirst()) where previousBoot.member == boot.member {
+            guard let firstMessage = boot.events.first(where: { messageKinds.contains(kinds[$0]) }) else { continue }
+            for event in boot.events.lowerBound..<firstMessage { moments[event] = moments[firstMessage] }
         }
         return moments
     }
@@ -173,9 +173,9 @@ extension CausalHistory {
     /// Pairs each pause event with the event that ended the pause.
     private func injectedPauses() -> [InjectedPause] {
         var pauses: [InjectedPause] = []
-        for lane in lanes {
+        for boot in boots {
             var pauseEvent: Int?
-            for event in lane.events {
+            for event in boot.events {
                 let fault = payload(FaultInjected.self, at: event)?.fault
                 guard let start = pauseEvent else {
                     if fault == .pause { pauseEvent = event }
@@ -189,8 +189,8 @@ extension CausalHistory {
                 }
             }
 
-            // The lane may end while paused. If that's because the process was killed, its exit stays where it is.
-            guard let start = pauseEvent, let last = lane.events.last else { continue }
+            // The boot may end while paused. If that's because the process was killed, its exit stays where it is.
+            guard let start = pauseEvent, let last = boot.events.last else { continue }
             let end = isProcessExit(last) ? last : last + 1
             pauses.append(InjectedPause(events: (start + 1)..<max(start + 1, end), resume: nil))
         }

@@ -21,7 +21,7 @@ package struct AcknowledgedWrite: Sendable {
 
 extension CausalHistory {
     /// The changes that a member acknowledged during one boot.
-    func acknowledgedWrites(in lane: Lane) -> [AcknowledgedWrite] {
+    func acknowledgedWrites(in boot: Boot) -> [AcknowledgedWrite] {
         let kinds = EventKinds(RequestProposed.kind, RevisionWritten.kind, EntryApplied.kind, RequestCompleted.kind)
         var requestsByProposalID: [UInt64: EventSequence] = [:]
         var currentEntryChanges: [RevisionWritten] = []
@@ -29,7 +29,7 @@ extension CausalHistory {
         var writes: [AcknowledgedWrite] = []
 
         // Each write goes through these four cases in order. Entries that other members proposed match no request here.
-        for event in events(of: kinds, in: lane.events) {
+        for event in events(of: kinds, in: boot.events) {
             switch record(at: event).event {
             case .requestProposed(let proposal): requestsByProposalID[proposal.id] = proposal.request
             case .revisionWritten(let change): currentEntryChanges.append(change)
@@ -45,7 +45,7 @@ extension CausalHistory {
                 }
                 for change in result.changes {
                     writes.append(
-                        AcknowledgedWrite(change: change, entry: result.entry, member: lane.member, reply: event))
+                        AcknowledgedWrite(change: change, entry: result.entry, member: boot.member, reply: event))
                 }
             default: break
             }

@@ -100,7 +100,7 @@ struct Availability {
     }
 }
 
-extension [Interval<Phase>] {
+extension [Interval<ClusterState>] {
     /// How many nanoseconds we allow for stopping all the members. A final outage that lasts longer is reported.
     private static var longestShutdown: Int64 { 1_000_000_000 }
     /// How many nanoseconds we allow for starting the members of a new cluster, and of one that has run before.
@@ -111,9 +111,9 @@ extension [Interval<Phase>] {
     /// cluster down at the end.
     package var outages: [Interval<Outage>] {
         // An outage can go through several reasons. We report it once, with the reason that lasted longest.
-        let phases = beginsWithOutage ? self : Array(dropFirst(startupPhaseCount))
-        let reasons = phases.joined { $0.outage }
-        let outages = phases.periods(where: \.isOutage).map { period in
+        let clusterStates = beginsWithOutage ? self : Array(dropFirst(startupStateCount))
+        let reasons = clusterStates.joined { $0.outage }
+        let outages = clusterStates.periods(where: \.isOutage).map { period in
             let reasonsInPeriod = reasons.filter { period.start <= $0.start && $0.end <= period.end }
             let longest = reasonsInPeriod.max { $0.length < $1.length }
             return Interval(period.start, period.end, longest?.value ?? .noQuorum)
@@ -137,9 +137,9 @@ extension [Interval<Phase>] {
 
     /// Whether the first leader was held up by members that were missing or unwell, rather than by election timers.
     private var beginsWithOutage: Bool {
-        let startup = prefix(startupPhaseCount)
-        let troubled = startup.filter { phase in
-            phase.value.isOutage && !phase.value.members.values.allSatisfy(\.isHealthy)
+        let startup = prefix(startupStateCount)
+        let troubled = startup.filter { clusterState in
+            clusterState.value.isOutage && !clusterState.value.members.values.allSatisfy(\.isHealthy)
         }
         let troubledTime = troubled.reduce(0) { $0 + $1.length }
 
@@ -148,9 +148,9 @@ extension [Interval<Phase>] {
         return troubledTime > (firstTerm.rawValue > 1 ? Self.longestRestart : Self.longestBootstrap)
     }
 
-    /// The number of phases before a leader could first commit or, failing that, before there was any leader. It's 0 if
-    /// there never was one, so that the whole run counts as an outage.
-    private var startupPhaseCount: Int {
+    /// The number of cluster states before a leader could first commit or, failing that, before there was any leader.
+    /// It's 0 if there never was one, so that the whole run counts as an outage.
+    private var startupStateCount: Int {
         let withLeader = indices.filter { self[$0].value.members.values.contains(where: \.leads) }
         let firstWorking = withLeader.first { index in
             let outage = self[index].value.outage

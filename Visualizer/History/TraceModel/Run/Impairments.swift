@@ -1,7 +1,7 @@
 // Impairments.swift: decides which member a symptom points to.
 //
 // A symptom is what a member observed (Symptoms.swift), and an impairment is what we conclude about a member from it.
-// We mark impairments in the run's phases, the intervals in which no member's state changes.
+// We mark impairments in the run's cluster states.
 //
 // A stalled process or disk is easy, because the member reports it about itself. Silence is harder, since it has two
 // ends. When a leader's network fails, the leader finds its healthy followers silent, and they say the same of it:
@@ -17,7 +17,7 @@
 // or an injected fault already explains a symptom, the timeline shows that instead.
 //
 // SHOWN BY   SymptomTests, test_real_faults.py
-// READ NEXT  PhaseChanges.swift
+// READ NEXT  StateChanges.swift
 
 import Identifiers
 import Trace
@@ -37,70 +37,73 @@ package enum Impairment: Sendable {
     package var isSilence: Bool { self == .silent || self == .unanswered }
 }
 
-/// Fills in each member's `impairment` and `hasRecovered` in a run's phases.
+/// Fills in each member's `impairment` and `hasRecovered` in a run's cluster states.
 struct ImpairmentFinder {
     /// How many nanoseconds we allow the cluster to settle after a change. A shorter impairment is dropped as a side
     /// effect, such as a restarted member that hasn't reconnected yet. We also look this far to either side of a change
     /// to find a stable state.
     fileprivate static let settlingTime: Int64 = 400_000_000
 
-    private(set) var phases: [Interval<Phase>]
+    private(set) var clusterStates: [Interval<ClusterState>]
     private let symptoms: [Interval<Symptom>]
 
-    /// Marks the members in `phases`. No symptom may begin or end in the middle of a phase.
-    init(_ phases: [Interval<Phase>], _ symptoms: [Interval<Symptom>]) {
-        self.phases = phases
+    /// Marks the members in `clusterStates`. No symptom may begin or end in the middle of a cluster state.
+    init(_ clusterStates: [Interval<ClusterState>], _ symptoms: [Interval<Symptom>]) {
+        self.clusterStates = clusterStates
         self.symptoms = symptoms
         guard !symptoms.isEmpty else { return }
 
-        // A member keeps the first impairment that it gets in a phase, so we go from the most specific to the least.
+        // A member keeps the first impairment that it gets in a cluster state, so we go from the most specific to the
+        // least.
         markSelfReported(.stalled)
         markSelfReported(.waitingForDisk)
         markSilentFollowers()
-        for period in phases.periods(where: { $0.leader == nil }) { markBrokenLinks(during: period) }
+        for period in clusterStates.periods(where: { $0.leader == nil }) { markBrokenLinks(during: period) }
         markSelfReported(.notApplying)
 
-        for member in Set(phases.flatMap { $0.value.members.keys }) {
+        for member in Set(clusterStates.flatMap { $0.value.members.keys }) {
             smoothImpairments(of: member)
             markRecoveries(of: member)
         }
     }
 
-    /// The indexes of the phases that start during an interval.
-    private func phaseIndexes<Value>(during interval: Interval<Value>) -> Range<Int> {
-        let first = phases.partitioningIndex { $0.start >= interval.start }
-        let lastsToEnd = interval.end >= phases[phases.count - 1].end
-        let end = lastsToEnd ? phases.count : phases.partitioningIndex { $0.start >= interval.end }
+    /// The indexes of the cluster states that start during an interval.
+    private func stateIndexes<Value>(during interval: Interval<Value>) -> Range<Int> {
+        let first = clusterStates.partitioningIndex { $0.start >= interval.start }
+        let lastsToEnd = interval.end >= clusterStates[clusterStates.count - 1].end
+        let end = lastsToEnd ? clusterStates.count : clusterStates.partitioningIndex { $0.start >= interval.end }
         return first..<end
     }
 
-    /// The phase at a moment, or nil before the first one.
-    private func phase(at moment: Int64) -> Phase? {
-        let firstLater = phases.partitioningIndex { $0.start > moment }
-        return phases[..<firstLater].last?.value
+    /// The cluster state at a moment, or nil before the first one.
+    private func clusterState(at moment: Int64) -> ClusterState? {
+        let firstLater = clusterStates.partitioningIndex { $0.start > moment }
+        return clusterStates[..<firstLater].last?.value
     }
 
-    private func state(of member: MemberID, inPhase index: Int) -> MemberState? { phases[index].value.members[member] }
+    private func state(of member: MemberID, inState index: Int) -> MemberState? {
+        clusterStates[index].value.members[member]
+    }
 
-    /// A member's impairments so far, merged across phases.
+    /// A member's impairments so far, merged across cluster states.
     private func impairments(of member: MemberID) -> [Interval<Impairment>] {
-        phases.joined { $0.members[member]?.impairment }
+        clusterStates.joined { $0.members[member]?.impairment }
     }
 
     /// Gives a running member an impairment unless it already has one. As an exception, `silent` replaces `unanswered`.
-    private mutating func mark(_ member: MemberID, as impairment: Impairment, inPhase index: Int) {
-        guard let state = state(of: member, inPhase: index), state.presence == .running else { return }
+    private mutating func mark(_ member: MemberID, as impairment: Impairment, inState index: Int) {
+        guard let state = state(of: member, inState: index), state.presence == .running else { return }
         let isUpgrade = state.impairment == .unanswered && impairment == .silent
-        if state.impairment == nil || isUpgrade { phases[index].value.members[member]?.impairment = impairment }
+        if state.impairment == nil || isUpgrade { clusterStates[index].value.members[member]?.impairment = impairment }
     }
 
     /// Marks the members that observed this impairment in themselves.
     private mutating func markSelfReported(_ impairment: Impairment) {
         for symptom in symptoms where symptom.value.supports(impairment, of: symptom.value.observer) {
             let member = symptom.value.observer
-            for index in phaseIndexes(during: symptom) {
-                let isDueToInjectedDiskFault = impairment != .stalled && state(of: member, inPhase: index)?.disk != nil
-                if !isDueToInjectedDiskFault { mark(member, as: impairment, inPhase: index) }
+            for index in stateIndexes(during: symptom) {
+                let isDueToInjectedDiskFault = impairment != .stalled && state(of: member, inState: index)?.disk != nil
+                if !isDueToInjectedDiskFault { mark(member, as: impairment, inState: index) }
             }
         }
     }
@@ -110,9 +113,10 @@ struct ImpairmentFinder {
     /// Marks the followers that a leader with a quorum isn't hearing from.
     private mutating func markSilentFollowers() {
         for silence in symptoms where silence.value.kind == .peerSilent {
-            for index in phaseIndexes(during: silence) where phases[index].value.leader == silence.value.observer {
-                if !phases[index].value.hasNetworkFault(for: silence.value) {
-                    mark(silence.value.peer, as: .silent, inPhase: index)
+            for index in stateIndexes(during: silence) where clusterStates[index].value.leader == silence.value.observer
+            {
+                if !clusterStates[index].value.hasNetworkFault(for: silence.value) {
+                    mark(silence.value.peer, as: .silent, inState: index)
                 }
             }
         }
@@ -127,10 +131,10 @@ struct ImpairmentFinder {
         for silence in silences {
             let symptom = silence.value
             let suspects = suspects(for: silence, among: silences, silentBefore: silentBefore, silentAfter: silentAfter)
-            for index in phaseIndexes(during: silence) {
-                if suspects.contains(symptom.peer) { mark(symptom.peer, as: .silent, inPhase: index) }
+            for index in stateIndexes(during: silence) {
+                if suspects.contains(symptom.peer) { mark(symptom.peer, as: .silent, inState: index) }
                 if suspects.contains(symptom.observer), symptom.kind == .peerSilent {
-                    mark(symptom.observer, as: .unanswered, inPhase: index)
+                    mark(symptom.observer, as: .unanswered, inState: index)
                 }
             }
         }
@@ -142,7 +146,7 @@ struct ImpairmentFinder {
         for silence: Interval<Symptom>, among silences: [Interval<Symptom>], silentBefore: [MemberID],
         silentAfter: [MemberID]
     ) -> [MemberID] {
-        let members = phase(at: silence.start)?.members ?? [:]
+        let members = clusterState(at: silence.start)?.members ?? [:]
         let workingVoters = members.filter { member, state in
             state.isWorking && !state.isLearner && !silentBefore.contains(member)
         }
@@ -172,22 +176,22 @@ struct ImpairmentFinder {
             guard silence.value.isSilence, silence.start < period.end, period.start < silence.end else { return nil }
 
             // A leader that has stepped down is supposed to stop sending heartbeats.
-            let peer = phase(at: silence.start + Self.settlingTime)?.members[silence.value.peer]
+            let peer = clusterState(at: silence.start + Self.settlingTime)?.members[silence.value.peer]
             if silence.value.kind == .leaderSilent, peer?.leads != true { return nil }
 
             // Without a leader, members only talk when one campaigns, so a silence can outlast its cause. We therefore
-            // only keep the part before the first phase that explains it.
+            // only keep the part before the first cluster state that explains it.
             let clipped = Interval(max(silence.start, period.start), min(silence.end, period.end), silence.value)
-            let firstExplained = phaseIndexes(during: clipped).first { phases[$0].value.explains(silence.value) }
+            let firstExplained = stateIndexes(during: clipped).first { clusterStates[$0].value.explains(silence.value) }
             guard let firstExplained else { return clipped }
-            let unexplained = Interval(clipped.start, phases[firstExplained].start, silence.value)
+            let unexplained = Interval(clipped.start, clusterStates[firstExplained].start, silence.value)
             return unexplained.length < Self.settlingTime ? nil : unexplained
         }
     }
 
     /// The members that the leader at this moment finds silent, if it has a quorum.
     private func silentFollowers(at moment: Int64) -> [MemberID] {
-        let leader = phase(at: moment)?.leader
+        let leader = clusterState(at: moment)?.leader
         let reports = symptoms.filter { $0.contains(moment) && $0.value.observer == leader }
         return reports.filter { $0.value.kind == .peerSilent }.map(\.value.peer)
     }
@@ -197,9 +201,10 @@ struct ImpairmentFinder {
     /// Keeps an impairment from flickering as the members that report it change their roles.
     private mutating func smoothImpairments(of member: MemberID) {
         // A silent member that goes on to report missing replies is still silent.
-        for index in phases.indices.dropFirst() where state(of: member, inPhase: index)?.impairment == .unanswered {
-            if state(of: member, inPhase: index - 1)?.impairment == .silent {
-                mark(member, as: .silent, inPhase: index)
+        for index in clusterStates.indices.dropFirst()
+        where state(of: member, inState: index)?.impairment == .unanswered {
+            if state(of: member, inState: index - 1)?.impairment == .silent {
+                mark(member, as: .silent, inState: index)
             }
         }
 
@@ -222,25 +227,27 @@ struct ImpairmentFinder {
     }
 
     private mutating func replace(_ period: Interval<Impairment>, of member: MemberID, with impairment: Impairment?) {
-        for index in phaseIndexes(during: period) { phases[index].value.members[member]?.impairment = impairment }
+        for index in stateIndexes(during: period) {
+            clusterStates[index].value.members[member]?.impairment = impairment
+        }
     }
 
-    /// Sets `hasRecovered` in the phase after each impairment, if the problem really went away.
+    /// Sets `hasRecovered` in the cluster state after each impairment, if the problem really went away.
     private mutating func markRecoveries(of member: MemberID) {
         for period in impairments(of: member) {
-            let nextPhase = phaseIndexes(during: period).upperBound
-            guard nextPhase < phases.count else { continue }
+            let nextState = stateIndexes(during: period).upperBound
+            guard nextState < clusterStates.count else { continue }
 
             // An impairment also ends when another fault hides it or its only observer crashes. For a recovery, one of
             // its symptoms must end at the same time, with the observer still up.
             let evidence = symptoms.filter { $0.value.supports(period.value, of: member) }
             let wasSeenToEnd = evidence.contains { symptom in
-                symptom.end == period.end && state(of: symptom.value.observer, inPhase: nextPhase)?.isUp == true
+                symptom.end == period.end && state(of: symptom.value.observer, inState: nextState)?.isUp == true
             }
 
-            let nextImpairment = phase(at: period.end + Self.settlingTime)?.members[member]?.impairment
+            let nextImpairment = clusterState(at: period.end + Self.settlingTime)?.members[member]?.impairment
             let isStillSilent = period.value.isSilence && nextImpairment?.isSilence == true
-            phases[nextPhase].value.members[member]?.hasRecovered = wasSeenToEnd && !isStillSilent
+            clusterStates[nextState].value.members[member]?.hasRecovered = wasSeenToEnd && !isStillSilent
         }
     }
 }
@@ -270,7 +277,7 @@ extension MemberState {
     }
 }
 
-extension Phase {
+extension ClusterState {
     /// Whether an injected cut or delay accounts for a silence.
     fileprivate func hasNetworkFault(for silence: Symptom) -> Bool {
         if isCut(silence.observer, from: silence.peer) { return true }

@@ -3,10 +3,10 @@
 // Nearly everything on the timeline is an interval: a request, a lease, a symptom or the state of the cluster. A
 // coarser timeline can be derived from a finer one by picking one property and merging the neighbors that agree on it:
 //
-//     cluster states     | n1 leads | n1 leads, n3 down | no leader | n2 leads |
+//     states             | n1 leads | n1 leads, n3 down | no leader | n2 leads |
 //     joined by leader   |------------- n1 -------------|           |--- n2 ---|
 //
-// READ NEXT  Phase.swift
+// READ NEXT  ClusterState.swift
 
 /// A value that holds from `start` up to, but not including, `end`. Both are clock-corrected timestamps in nanoseconds.
 package struct Interval<Value> {

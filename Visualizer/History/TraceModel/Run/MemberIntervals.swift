@@ -7,9 +7,10 @@
 //     faults               |---- paused ------|      |-- slow disk --|              InjectedFaults.swift
 //     symptoms             |---- stalled -----|      |---- fsync ----|              Symptoms.swift
 //     gaps                                                               |-- ? --|  TraceGaps.swift
-//     phases   |           |                  |      |               |   |       |
+//     states   |           |                  |      |               |   |       |
 //
-// Splitting the run at all of those boundaries gives its phases, in which nothing changes for any member (Phase.swift).
+// Splitting the run at all of those boundaries gives its cluster states, in which nothing changes for any member
+// (ClusterState.swift).
 //
 // READ NEXT  Interval.swift
 
@@ -20,7 +21,7 @@ import Trace
 struct RoleInterval: Sendable {
     /// The event that starts the interval.
     let event: Int
-    let milestone: Milestone?
+    let meaning: EventMeaning?
     /// The members after that event. Their logs aren't kept up to date.
     let replicas: [MemberID: Replica]
 }
@@ -47,9 +48,9 @@ extension CausalHistory {
                 replicas[member, default: Replica(member)].apply(.roleChanged(role))
             }
 
-            let milestone = Milestone(record.event, earlierRole: replicas[member]?.role)
+            let meaning = EventMeaning(record.event, earlierRole: replicas[member]?.role)
             replicas[member, default: Replica(member)].apply(hidingOldMembers(in: record.event))
-            intervals.append(RoleInterval(event: event, milestone: milestone, replicas: replicas))
+            intervals.append(RoleInterval(event: event, meaning: meaning, replicas: replicas))
         }
         return intervals
     }
@@ -83,10 +84,10 @@ extension CausalHistory {
         return firstLater > 0 ? roles[firstLater - 1].replicas : [:]
     }
 
-    // MARK: - Phases
+    // MARK: - Cluster states
 
-    /// Divides the time from the first event until `end` into consecutive phases.
-    package func phases(until end: Int64) -> [Interval<Phase>] {
+    /// Divides the time from the first event until `end` into consecutive cluster states.
+    package func clusterStates(until end: Int64) -> [Interval<ClusterState>] {
         // Collect every moment at which some member's state may change.
         let start = count > 0 ? span.lowerBound : end
         var boundaries = [start]
@@ -98,15 +99,15 @@ extension CausalHistory {
 
         let starts = Set(boundaries).filter { start <= $0 && $0 <= end }.sorted()
         let ends = starts.dropFirst() + [end]
-        let phases = zip(starts, ends).map { start, end in Interval(start, end, phase(at: start)) }
+        let clusterStates = zip(starts, ends).map { start, end in Interval(start, end, clusterState(at: start)) }
 
-        // Attribute the symptoms to members, then merge neighboring phases that turn out to be identical.
+        // Attribute the symptoms to members, then merge neighboring cluster states that turn out to be identical.
         let realSymptoms = symptoms.filter { !isIgnoredVoteRequest($0) }
-        return ImpairmentFinder(phases, realSymptoms).phases.joined { $0 }
+        return ImpairmentFinder(clusterStates, realSymptoms).clusterStates.joined { $0 }
     }
 
     /// The cluster at one moment. It lacks the impairments, which depend on what came before and after.
-    func phase(at moment: Int64) -> Phase {
+    func clusterState(at moment: Int64) -> ClusterState {
         // Until a trace reveals the configuration, assume that every member is a voter.
         let replicas = roles(at: moment)
         let configuration = replicas.values.configuration
@@ -114,31 +115,31 @@ extension CausalHistory {
         let configuredMembers = voters + configuration.outgoing + configuration.learners
         let activeFaults = faults(lastingAt: moment)
 
-        var phase = Phase()
+        var clusterState = ClusterState()
         for member in Set(voters + configuration.learners + replicas.keys) {
             var state = state(of: member, replica: replicas[member], at: moment, activeFaults: activeFaults)
             state.unreachable = members.filter { Fault.isCut(member, from: $0, by: activeFaults) }
             state.isLearner = configuration.learners.contains(member)
             state.isAwaitingAdd = !configuredMembers.contains(member)
-            phase.members[member] = state
+            clusterState.members[member] = state
         }
-        let untraced = phase.members.keys.filter { isInferred($0) || !members.contains($0) }
-        phase.inferLeader(among: untraced)
+        let untraced = clusterState.members.keys.filter { isInferred($0) || !members.contains($0) }
+        clusterState.inferLeader(among: untraced)
 
         // With every member's state known, decide whether the cluster could accept writes.
         let activeSymptoms = Set(symptoms.filter { $0.contains(moment) }.map(\.value))
         let availability = Availability(
-            members: phase.members, voterLists: [voters, configuration.outgoing], symptoms: activeSymptoms)
+            members: clusterState.members, voterLists: [voters, configuration.outgoing], symptoms: activeSymptoms)
         guard let leader = availability.leader else {
-            phase.outage = .noQuorum
-            return phase
+            clusterState.outage = .noQuorum
+            return clusterState
         }
 
         // That may be a member whose state is unknown. It could have had a quorum, but we don't claim that it led.
-        if phase.members[leader]?.leads == true { phase.leader = leader }
-        phase.outage = availability.outage(under: leader)
-        phase.alarms = availability.alarms(under: leader)
-        return phase
+        if clusterState.members[leader]?.leads == true { clusterState.leader = leader }
+        clusterState.outage = availability.outage(under: leader)
+        clusterState.alarms = availability.alarms(under: leader)
+        return clusterState
     }
 
     /// A member's state, except for its links and membership. `replica` is nil if it hasn't reported any state yet.

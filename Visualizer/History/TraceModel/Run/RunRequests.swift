@@ -205,10 +205,10 @@ package struct RunRequests {
                 guard request.isRead || isWrite else { continue }
                 arrivals.append(Arrival(event: event, moment: history.recordedMoment(of: event), request: request))
             case .requestProposed(let proposal):
-                guard let arrival = history.event(proposal.request, inLane: history.lane(of: event)) else { continue }
+                guard let arrival = history.event(proposal.request, inBoot: history.boot(of: event)) else { continue }
                 proposals[arrival] = proposal
             case .requestCancelled(let cancelled):
-                guard let arrival = history.event(cancelled.request, inLane: history.lane(of: event)) else { continue }
+                guard let arrival = history.event(cancelled.request, inBoot: history.boot(of: event)) else { continue }
                 lastEvents[arrival] = event
             default:
                 // This is a reply or a rejection. If the member was paused and never resumed, the client didn't get it.
@@ -266,7 +266,7 @@ package struct RunRequests {
                 return Completion(outcome: .notRecorded, moment: history.moment(of: eventAfterGap - 1))
             }
             if client.isReplyUnknown { return Completion(outcome: .notRecorded, moment: client.end.moment) }
-            if let exit = history.exitEvent(ofLane: history.lane(of: arrival)) {
+            if let exit = history.exitEvent(ofBoot: history.boot(of: arrival)) {
                 return Completion(outcome: .memberEnded, moment: history.moment(of: exit))
             }
             return Completion(outcome: .pending, moment: runEnd)

@@ -1,7 +1,7 @@
 // RunSummary.swift: a whole run at a glance, and its numbered episodes.
 //
 // A trace has hundreds of events per second even when nothing happens. `RunSummary` reduces them to what the timeline
-// draws: the members' phases, the clients' requests and the lifetimes of leases, locks and keys. It needs no Raft
+// draws: the cluster's states, the clients' requests and the lifetimes of leases, locks and keys. It needs no Raft
 // messages, so it works just as well on the outline of a long trace (RunReader.swift).
 //
 // An episode is a part of the run that has a diagram of its own:
@@ -72,9 +72,9 @@ extension Episode {
     /// Looks up the episode's first event. Returns nil if it has no anchor, or the history doesn't include that event.
     package func firstEvent(in history: CausalHistory) -> Int? {
         guard let anchor else { return nil }
-        let lane = history.lanes.firstIndex { $0.member == anchor.origin.member && $0.epoch == anchor.origin.epoch }
-        guard let lane else { return nil }
-        return history.event(anchor.sequence, inLane: lane)
+        let boot = history.boots.firstIndex { $0.member == anchor.origin.member && $0.epoch == anchor.origin.epoch }
+        guard let boot else { return nil }
+        return history.event(anchor.sequence, inBoot: boot)
     }
 }
 
@@ -82,7 +82,7 @@ extension Episode {
 package struct RunSummary {
     package let history: CausalHistory
     /// The run, divided into intervals in which no member's state changes.
-    package let phases: [Interval<Phase>]
+    package let clusterStates: [Interval<ClusterState>]
     package let elections: [ElectionEpisode]
     package let storeActivity: StoreActivity
     package let requests: RunRequests
@@ -101,9 +101,9 @@ package struct RunSummary {
         let end = max(lastEventMoment, lastPromptMoment)
 
         self.history = history
-        phases = history.phases(until: end)
+        clusterStates = history.clusterStates(until: end)
         elections = history.elections
-        storeActivity = StoreActivity(history, phases)
+        storeActivity = StoreActivity(history, clusterStates)
         requests = RunRequests(history, storeActivity, end: end)
 
         var catchUps = classifyAbsences()
@@ -112,7 +112,7 @@ package struct RunSummary {
 
         // Number the episodes in the order that the timeline marks them. An election is marked at its cause, which can
         // be well before the first timeout. Those that are marked together keep the order they have here.
-        let changes = history.changeSteps(in: phases)
+        let changes = history.changeSteps(in: clusterStates)
         var unsorted = elections.map { (episode: $0.episode, moment: $0.markedMoment(changes)) }
         unsorted += (catchUps + requestEpisodes).map { (episode: $0, moment: $0.start) }
         let sorted = unsorted.enumerated().sorted { ($0.element.moment, $0.offset) < ($1.element.moment, $1.offset) }
@@ -199,14 +199,14 @@ package struct RunSummary {
 
     /// The periods in which a member was away from its cluster, each with whether it came back.
     private func absences(of member: MemberID) -> [Interval<Bool>] {
-        guard let runEnd = phases.last?.end else { return [] }
+        guard let runEnd = clusterStates.last?.end else { return [] }
         let intervals = unavailableIntervals(of: member)
         var absences: [Interval<Bool>] = []
         var awaySince: Int64?
         for (index, interval) in intervals.enumerated() {
             // Skip an absence that only ends because the member is removed or its state becomes unknown.
-            let nextPhase = phases.first { $0.start == interval.end }
-            guard nextPhase?.value.members[member]?.presence == .running || interval.end == runEnd else {
+            let nextState = clusterStates.first { $0.start == interval.end }
+            guard nextState?.value.members[member]?.presence == .running || interval.end == runEnd else {
                 awaySince = nil
                 continue
             }
@@ -230,9 +230,10 @@ package struct RunSummary {
 
     /// When a member first knew a leader that had a quorum. Nil if it didn't in that period.
     private func firstContactWithLeader(of member: MemberID, from start: Int64, until end: Int64) -> Int64? {
-        let contact = phases.first { phase in
-            guard start <= phase.start, phase.start < end, let state = phase.value.members[member] else { return false }
-            return state.presence == .running && state.leader != .none && phase.value.outage != .noQuorum
+        let contact = clusterStates.first { clusterState in
+            guard start <= clusterState.start, clusterState.start < end, let state = clusterState.value.members[member]
+            else { return false }
+            return state.presence == .running && state.leader != .none && clusterState.value.outage != .noQuorum
         }
         return contact?.start
     }
@@ -256,12 +257,12 @@ package struct RunSummary {
 
     /// The periods in which a member couldn't receive or store the leader's entries.
     private func unavailableIntervals(of member: MemberID) -> [Interval<Bool>] {
-        let initialMembers = phases.first { $0.value.leader != nil }?.value.members ?? [:]
+        let initialMembers = clusterStates.first { $0.value.leader != nil }?.value.members ?? [:]
         var latestLeader = MemberID.none
         var isCutOff = false
-        return phases.periods { phase in
-            if let leader = phase.leader { latestLeader = leader }
-            guard let state = phase.members[member], ![.unknown, .removed].contains(state.presence) else {
+        return clusterStates.periods { clusterState in
+            if let leader = clusterState.leader { latestLeader = leader }
+            guard let state = clusterState.members[member], ![.unknown, .removed].contains(state.presence) else {
                 return false
             }
 
@@ -269,8 +270,8 @@ package struct RunSummary {
             if state.presence == .notStarted { return initialMembers[member] == nil }
 
             // When the leader is isolated, its followers aren't unavailable, unless they were already cut off from it.
-            let lostPeers = isCutOff ? state.unreachable : phase.lostLinks(of: member)
-            isCutOff = phase.isInMinority(member) || lostPeers.contains(latestLeader)
+            let lostPeers = isCutOff ? state.unreachable : clusterState.lostLinks(of: member)
+            isCutOff = clusterState.isInMinority(member) || lostPeers.contains(latestLeader)
 
             // A member that has stopped applying entries still stores them.
             let isImpaired = state.impairment != nil && state.impairment != .notApplying

@@ -40,7 +40,7 @@ struct StaleReadDetector {
         let hasReads = history.kinds.contains(RangeEvaluated.kind.number)
         guard hasReads else { return }
 
-        for lane in history.lanes { writes += history.acknowledgedWrites(in: lane) }
+        for boot in history.boots { writes += history.acknowledgedWrites(in: boot) }
         writes.sort { ($0.change.main, $0.change.sub) < ($1.change.main, $1.change.sub) }
         writesByKey = Dictionary(grouping: writes) { $0.change.key }
     }

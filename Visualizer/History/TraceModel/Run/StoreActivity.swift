@@ -117,12 +117,14 @@ package struct StoreActivity {
         LeaseRenewed.kind, LeaseRevoked.kind, WatcherCreated.kind, WatchEventsSent.kind, WatcherCancelled.kind,
         ConfigurationChanged.kind)
 
-    init(_ history: CausalHistory, _ phases: [Interval<Phase>]) {
-        let unobservedPhases = phases.filter { phase in
-            let hasTracedMember = phase.value.members.values.contains { $0.presence == .running && !$0.isInferred }
-            return phase.value.hasUnknownMember && !hasTracedMember
+    init(_ history: CausalHistory, _ clusterStates: [Interval<ClusterState>]) {
+        let unobservedStates = clusterStates.filter { clusterState in
+            let hasTracedMember = clusterState.value.members.values.contains {
+                $0.presence == .running && !$0.isInferred
+            }
+            return clusterState.value.hasUnknownMember && !hasTracedMember
         }
-        traceCutoffs = unobservedPhases.map(\.start) + phases.suffix(1).map(\.end)
+        traceCutoffs = unobservedStates.map(\.start) + clusterStates.suffix(1).map(\.end)
         replay(history)
 
         // Hide the watches and leases that only implement a lock. An expired lease stays, to explain a lost lock.
@@ -135,28 +137,28 @@ package struct StoreActivity {
     private var lastAppliedIndex: LogIndex { entries.last?.applied.index ?? .zero }
 
     private mutating func replay(_ history: CausalHistory) {
-        // A member reports an entry's effects first and `entry-applied` last, so we collect them per lane (process).
-        var pending = [Entry](repeating: Entry(), count: history.lanes.count)
+        // A member reports an entry's effects first and `entry-applied` last, so we collect them per boot.
+        var pending = [Entry](repeating: Entry(), count: history.boots.count)
         var appendedWrites: [AppendedWrite] = []
         for event in HistoryCursor(history, only: Self.relevantKinds).remainingEvents {
-            let lane = history.lane(of: event)
+            let boot = history.boot(of: event)
             let moment = history.moment(of: event)
             switch history.record(at: event).event {
-            case .revisionWritten(let written): pending[lane].writes.append(written)
+            case .revisionWritten(let written): pending[boot].writes.append(written)
             case .txnDecided(let decided):
-                if pending[lane].decision == nil { pending[lane].decision = decided }
-            case .leaseGranted(let granted): pending[lane].granted = granted
-            case .leaseRevoked(let revoked): pending[lane].revoked = revoked.lease
+                if pending[boot].decision == nil { pending[boot].decision = decided }
+            case .leaseGranted(let granted): pending[boot].granted = granted
+            case .leaseRevoked(let revoked): pending[boot].revoked = revoked.lease
             case .entryApplied(let applied):
-                pending[lane].applied = applied
-                pending[lane].moment = moment
-                if applied.index > lastAppliedIndex { addEntry(pending[lane]) }
-                pending[lane] = Entry()
+                pending[boot].applied = applied
+                pending[boot].moment = moment
+                if applied.index > lastAppliedIndex { addEntry(pending[boot]) }
+                pending[boot] = Entry()
             case .requestProposed(let proposal):
                 isFromClient[proposal.id] = proposal.request != .none
 
                 // A proposal only has an index if this member was the leader and appended it.
-                guard proposal.index != .zero, let arrival = history.event(proposal.request, inLane: lane) else {
+                guard proposal.index != .zero, let arrival = history.event(proposal.request, inBoot: boot) else {
                     continue
                 }
                 guard let request = history.request(at: arrival), request.method.changesData else { continue }
@@ -265,7 +267,7 @@ package struct StoreActivity {
             Watch(created: created, member: history.member(at: event)), at: history.moment(of: event))
 
         // A watcher ends with its process. If the client reconnects elsewhere, that's a new watcher.
-        if let exit = history.exitEvent(ofLane: history.lane(of: event)) {
+        if let exit = history.exitEvent(ofBoot: history.boot(of: event)) {
             watch.end = min(watch.end, history.moment(of: exit))
         }
         watchIndexByCreationEvent[event] = watches.count

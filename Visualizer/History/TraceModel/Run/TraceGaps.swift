@@ -8,7 +8,7 @@
 //     missing files      Its peers hear from it before its trace begins, or after it ends.
 //
 // Coverage.swift answers a stricter question, whether any single event could be missing. Here we only need the state.
-// A lane is one boot of one member, and all times are in nanoseconds.
+// All times are in nanoseconds.
 //
 // READ NEXT  Symptoms.swift
 
@@ -27,24 +27,24 @@ extension CausalHistory {
     private static let inferredRoleLifetime: Int64 = 2_000_000_000
     /// The same after its last message as a leader, when the missing heartbeats show that something has happened.
     private static let inferredLeaderLifetime: Int64 = 200_000_000
-    /// Messages that arrive within this time of a lane's last event, or of the end of their receiver's stall, may have
+    /// Messages that arrive within this time of a boot's last event, or of the end of their receiver's stall, may have
     /// been sent just before a crash.
     private static let lateMessageAllowance: Int64 = 2_000_000_000
     /// Messages that all arrive within this time are taken for a backlog rather than a sign that their sender is alive.
     private static let messageBacklogDuration: Int64 = 100_000_000
-    /// How many of a lane's final events we search for its exit. A few can follow a stop, while the connections close.
+    /// How many of a boot's final events we search for its exit. A few can follow a stop, while the connections close.
     private static let exitSearchLimit = 50
 
     /// Finds the events that directly follow missing ones.
     func findEventsAfterGaps() -> Set<Int> {
         var events: Set<Int> = []
-        for (laneIndex, lane) in lanes.enumerated() where !lane.isInferred {
-            let hasEarlierLane = laneIndex > 0 && lanes[laneIndex - 1].member == lane.member
-            let previousEpoch = hasEarlierLane ? lanes[laneIndex - 1].epoch.rawValue : 0
-            if lane.epoch.rawValue != previousEpoch &+ 1 { events.insert(lane.events.lowerBound) }
+        for (bootIndex, boot) in boots.enumerated() where !boot.isInferred {
+            let hasEarlierBoot = bootIndex > 0 && boots[bootIndex - 1].member == boot.member
+            let previousEpoch = hasEarlierBoot ? boots[bootIndex - 1].epoch.rawValue : 0
+            if boot.epoch.rawValue != previousEpoch &+ 1 { events.insert(boot.events.lowerBound) }
 
             var expectedSequence: UInt64 = 1
-            for event in lane.events {
+            for event in boot.events {
                 if followsMissingEvents(event, expectedSequence: expectedSequence) { events.insert(event) }
                 expectedSequence = sequences[event] &+ 1
             }
@@ -64,17 +64,17 @@ extension CausalHistory {
     /// Finds the periods in which each member's state is unknown.
     func findGaps() -> [MemberID: [Range<Int64>]] {
         var periods = eventsAfterGaps.sorted().map { unknownPeriod(aroundGapBefore: $0) }
-        for lane in lanes where lane.isInferred { periods += unknownPeriods(inInferredLane: lane) }
-        for (laneIndex, lane) in lanes.enumerated() where !lane.isInferred {
-            guard let heardAt = firstHeard(afterLane: laneIndex) else { continue }
+        for boot in boots where boot.isInferred { periods += unknownPeriods(inInferredBoot: boot) }
+        for (bootIndex, boot) in boots.enumerated() where !boot.isInferred {
+            guard let heardAt = firstHeard(afterBoot: bootIndex) else { continue }
 
             // Trace files are missing. After an exit, the member counts as down until it's heard from again.
-            let start = exitEvent(ofLane: laneIndex) == nil ? moments[lane.events.upperBound - 1] : heardAt
-            periods.append(UnknownPeriod(member: lane.member, start: start, end: nextRole(after: lane)))
+            let start = exitEvent(ofBoot: bootIndex) == nil ? moments[boot.events.upperBound - 1] : heardAt
+            periods.append(UnknownPeriod(member: boot.member, start: start, end: nextRole(after: boot)))
         }
 
         for member in members {
-            guard let first = lanes.first(where: { $0.member == member }), wasHeard(before: first) else { continue }
+            guard let first = boots.first(where: { $0.member == member }), wasHeard(before: first) else { continue }
             periods.append(UnknownPeriod(member: member, start: .min, end: moments[first.events.lowerBound]))
         }
 
@@ -85,12 +85,12 @@ extension CausalHistory {
         return gaps
     }
 
-    /// Whether a peer received a message from the lane's member before the lane began, so it was already running.
-    private func wasHeard(before lane: Lane) -> Bool {
-        let start = moments[lane.events.lowerBound] - Self.messageBacklogDuration
-        return lanes.contains { receiver in
+    /// Whether a peer received a message from the boot's member before the boot began, so it was already running.
+    private func wasHeard(before boot: Boot) -> Bool {
+        let start = moments[boot.events.lowerBound] - Self.messageBacklogDuration
+        return boots.contains { receiver in
             let earlierEvents = receiver.events.prefix { moments[$0] < start }
-            return earlierEvents.contains { payload(RaftMessageReceived.self, at: $0)?.message.from == lane.member }
+            return earlierEvents.contains { payload(RaftMessageReceived.self, at: $0)?.message.from == boot.member }
         }
     }
 
@@ -115,10 +115,10 @@ extension CausalHistory {
     }
 
     /// The periods in which no messages reveal an untraced member's role.
-    private func unknownPeriods(inInferredLane lane: Lane) -> [UnknownPeriod] {
+    private func unknownPeriods(inInferredBoot boot: Boot) -> [UnknownPeriod] {
         var confirmations: [Interval<RoleChanged>] = []
         var current = RoleChanged()
-        for event in lane.events {
+        for event in boot.events {
             if let change = payload(RoleChanged.self, at: event) { current = change }
             guard payload(RaftMessageSent.self, at: event)?.message.confirms(current) == true else { continue }
             if !confirmations.isEmpty { confirmations[confirmations.count - 1].end = moments[event] }
@@ -126,19 +126,19 @@ extension CausalHistory {
         }
 
         // Each confirmation lasts until the next, unless that takes too long to come.
-        var periods = [UnknownPeriod(member: lane.member, start: .min, end: confirmations.first?.start ?? .max)]
+        var periods = [UnknownPeriod(member: boot.member, start: .min, end: confirmations.first?.start ?? .max)]
         for (index, confirmation) in confirmations.enumerated() {
             let keepsRole = index + 1 < confirmations.count && confirmations[index + 1].value == confirmation.value
             let isLastAsLeader = confirmation.value.role == .leader && !keepsRole
             let lifetime = isLastAsLeader ? Self.inferredLeaderLifetime : Self.inferredRoleLifetime
             guard min(confirmation.end, span.upperBound) - confirmation.start > lifetime else { continue }
-            periods.append(UnknownPeriod(member: lane.member, start: confirmation.start, end: confirmation.end))
+            periods.append(UnknownPeriod(member: boot.member, start: confirmation.start, end: confirmation.end))
         }
 
         // If we only hear of a new role when a frozen member runs again, it may date from any time during the freeze.
-        for change in events(of: EventKinds(RoleChanged.kind), in: lane.events) {
+        for change in events(of: EventKinds(RoleChanged.kind), in: boot.events) {
             guard let stall = stall(delayingNewsOf: change) else { continue }
-            periods.append(UnknownPeriod(member: lane.member, start: stall.start, end: moments[change]))
+            periods.append(UnknownPeriod(member: boot.member, start: stall.start, end: moments[change]))
         }
         return periods
     }
@@ -146,7 +146,7 @@ extension CausalHistory {
     /// The stall during which an untraced member's event may really have happened, because we inferred it from a
     /// message that its receiver read right afterward. Nil for any other event.
     func stall(delayingNewsOf event: Int) -> Interval<Symptom>? {
-        guard lanes[lane(of: event)].isInferred else { return nil }
+        guard boots[boot(of: event)].isInferred else { return nil }
         let evidence = events(after: event, limit: .max).first { kinds[$0] == RaftMessageSent.kind.number }
         guard let receiver = payload(RaftMessageSent.self, at: evidence)?.message.to else { return nil }
         return symptoms.first { stall in
@@ -157,8 +157,8 @@ extension CausalHistory {
 
     /// Deduces a member's role after a gap from its next messages, such as heartbeats. Nil if they don't reveal it.
     func roleAfterGap(endingAt event: Int) -> RoleChanged? {
-        let laneEnd = lanes[lane(of: event)].events.upperBound
-        return firstRole(of: member(at: event), in: event..<laneEnd)
+        let bootEnd = boots[boot(of: event)].events.upperBound
+        return firstRole(of: member(at: event), in: event..<bootEnd)
     }
 
     /// The periods whose messages are missing on purpose: we didn't read them, or an idle member removed its
@@ -177,44 +177,44 @@ extension CausalHistory {
         return periods
     }
 
-    /// The event at which the lane of `event` resumes after its next gap. Nil if it has no later gap.
+    /// The event at which the boot of `event` resumes after its next gap. Nil if it has no later gap.
     package func firstEventAfterGap(following event: Int) -> Int? {
         eventsAfterGaps.filter(events(after: event, limit: .max).contains).min()
     }
 
-    // MARK: - The end of a lane
+    // MARK: - The end of a boot
 
     /// Whether the process that recorded `event` may have done more than its trace shows at the end.
-    func mayHaveLostEnd(ofLaneOf event: Int) -> Bool { unfinishedLanes.contains(lane(of: event)) }
+    func mayHaveLostEnd(ofBootOf event: Int) -> Bool { unfinishedBoots.contains(boot(of: event)) }
 
-    /// The crash or stop that ended a lane's process, or nil if the lane has none.
-    func exitEvent(ofLane lane: Int) -> Int? {
-        lanes[lane].events.suffix(Self.exitSearchLimit).last(where: isProcessExit)
+    /// The crash or stop that ended a boot's process, or nil if the boot has none.
+    func exitEvent(ofBoot boot: Int) -> Int? {
+        boots[boot].events.suffix(Self.exitSearchLimit).last(where: isProcessExit)
     }
 
-    /// When the same member's next lane starts, or `Int64.max` if there isn't one.
-    func nextStart(afterLane lane: Int) -> Int64 {
-        let next = lane + 1
-        guard next < lanes.count, lanes[next].member == lanes[lane].member else { return .max }
-        return moments[lanes[next].events.lowerBound]
+    /// When the same member's next boot starts, or `Int64.max` if there isn't one.
+    func nextStart(afterBoot boot: Int) -> Int64 {
+        let next = boot + 1
+        guard next < boots.count, boots[next].member == boots[boot].member else { return .max }
+        return moments[boots[next].events.lowerBound]
     }
 
-    /// When a lane's member first reports its role after a restart, or `Int64.max` if it never does. Until then, the
+    /// When a boot's member first reports its role after a restart, or `Int64.max` if it never does. Until then, the
     /// last role on record is that of its previous process.
-    func nextRole(after lane: Lane) -> Int64 {
-        let next = roles.first { $0.event >= lane.events.upperBound && member(at: $0.event) == lane.member }
+    func nextRole(after boot: Boot) -> Int64 {
+        let next = roles.first { $0.event >= boot.events.upperBound && member(at: $0.event) == boot.member }
         return next.map { moments[$0.event] } ?? .max
     }
 
-    /// If peers kept hearing from a member well after its lane ended, returns when they first did. A trace that just
+    /// If peers kept hearing from a member well after its boot ended, returns when they first did. A trace that just
     /// ends looks like a crash, but such messages show that trace files are missing instead.
-    func firstHeard(afterLane lane: Int) -> Int64? {
-        let sender = lanes[lane].member
-        let start = moments[lanes[lane].events.upperBound - 1]
-        let end = nextStart(afterLane: lane)
+    func firstHeard(afterBoot boot: Int) -> Int64? {
+        let sender = boots[boot].member
+        let start = moments[boots[boot].events.upperBound - 1]
+        let end = nextStart(afterBoot: boot)
 
         var receiveTimes: [Int64] = []
-        for receiver in lanes {
+        for receiver in boots {
             let firstEvent = receiver.events.partitioningIndex { moments[$0] > start }
             let eventsInWindow = receiver.events[firstEvent...].prefix { moments[$0] < end }
 

@@ -54,15 +54,15 @@ package struct Wait {
 struct CriticalPath {
     private let history: CausalHistory
     /// The members' states over time.
-    private let phases: [Interval<Phase>]
+    private let clusterStates: [Interval<ClusterState>]
     private let period: Interval<Void>
     private var legs: [Interval<Wait.Reason>] = []
     /// The longest time in which no progress was possible. It may overlap the legs.
     private var blockage: Wait?
 
-    init(from start: Int64, to end: Int64, _ history: CausalHistory, _ phases: [Interval<Phase>]) {
+    init(from start: Int64, to end: Int64, _ history: CausalHistory, _ clusterStates: [Interval<ClusterState>]) {
         self.history = history
-        self.phases = phases
+        self.clusterStates = clusterStates
         period = Interval(start, end, ())
     }
 
@@ -89,7 +89,7 @@ struct CriticalPath {
         guard leg.length > 0 else { return }
 
         // We only estimate when a killed member crashed, so it may have received the message without recording that.
-        let isDown = phases.phase(at: leg.start).obstacle(of: receiver) == .down
+        let isDown = clusterStates.clusterState(at: leg.start).obstacle(of: receiver) == .down
         if isDown, history.message(sentAt: sendEvent)?.delivery != .lost { return }
 
         if message.delivery == .lost {
@@ -103,7 +103,7 @@ struct CriticalPath {
     /// it did, if there is one.
     mutating func addBlockage(of member: MemberID, voters: [MemberID], until majorityReached: Int?) {
         let end = min(majorityReached.map(history.moment) ?? .max, period.end)
-        let blockedPeriods = phases.joined { $0.blockage(of: member, voters: voters) }
+        let blockedPeriods = clusterStates.joined { $0.blockage(of: member, voters: voters) }
         let overlaps = blockedPeriods.map { Interval(max($0.start, period.start), min($0.end, end), $0.value) }
         guard let longest = overlaps.max(by: { $0.length < $1.length }) else { return }
         if longest.length > CausalHistory.noticeableTime { blockage = Wait(legs: [longest]) }
@@ -112,7 +112,7 @@ struct CriticalPath {
     /// The parts of `leg` in which `member` was paused or stalled. Nil unless they make up more than half of it.
     private func frozenParts(of leg: Interval<Wait.Reason>, on member: MemberID) -> [Interval<Wait.Reason>]? {
         var parts: [Interval<Wait.Reason>] = []
-        for freeze in phases.periods(where: { $0.members[member]?.isFrozen == true }) {
+        for freeze in clusterStates.periods(where: { $0.members[member]?.isFrozen == true }) {
             let start = max(freeze.start, leg.start)
             let end = min(freeze.end, leg.end)
             if start < end { parts.append(Interval(start, end, .frozen(member))) }
@@ -145,8 +145,8 @@ struct CriticalPath {
     }
 }
 
-extension Phase {
-    /// What kept `member` from reaching a majority of `voters` in this phase. Nil if we know of nothing.
+extension ClusterState {
+    /// What kept `member` from reaching a majority of `voters` in this cluster state. Nil if we know of nothing.
     fileprivate func blockage(of member: MemberID, voters: [MemberID]) -> Wait.Reason? {
         let running = voters.filter { voter in
             // Without evidence to the contrary, we assume that a voter is running.

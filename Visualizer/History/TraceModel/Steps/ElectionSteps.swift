@@ -5,9 +5,8 @@
 // This file assembles the list, finds what disturbed the cluster, and works out where the time went. The steps from
 // the timeout onward are built in PreVoteSteps.swift and CampaignSteps.swift.
 //
-// An event (`Int`) is an index into the history, a moment is a clock-corrected timestamp in nanoseconds, and a phase is
-// an interval in which no member's state changes. Several functions take `changes`, which are the steps for all of the
-// run's state changes (`changeSteps`).
+// An event (`Int`) is an index into the history, and a moment is a clock-corrected timestamp in nanoseconds. Several
+// functions take `changes`, which are the steps for all of the run's state changes (`changeSteps`).
 //
 // READ NEXT  PreVoteSteps.swift
 
@@ -18,8 +17,8 @@ extension ElectionEpisode {
     /// On an election's time scale, we treat things that are this many nanoseconds apart as close together.
     static let shortDelay = CausalHistory.linkReportWindow
 
-    /// Builds the election's steps, given the run's phases and the changes between them.
-    package func stepList(_ phases: [Interval<Phase>], _ changes: [EpisodeStep]) -> StepList {
+    /// Builds the election's steps, given the run's cluster states and the changes between them.
+    package func stepList(_ clusterStates: [Interval<ClusterState>], _ changes: [EpisodeStep]) -> StepList {
         let causes = causes(changes)
         var steps = rankedBackgroundSteps(changes, causes: causes) + failedPreVoteSteps
         for stage in stages {
@@ -31,7 +30,7 @@ extension ElectionEpisode {
             default: break
             }
         }
-        var list = StepList(steps, addingInitialPhase(to: phases))
+        var list = StepList(steps, addingInitialState(to: clusterStates))
         list.markLateMessages(after: list.steps.last?.instant)
 
         // The last recovery before the victory may be what made it possible.
@@ -44,16 +43,16 @@ extension ElectionEpisode {
         return list
     }
 
-    /// A simulated member can start and campaign at the same moment, so that no phase shows it as a follower. If the
-    /// episode begins with the run, we therefore prepend a phase with the members' initial roles.
-    private func addingInitialPhase(to phases: [Interval<Phase>]) -> [Interval<Phase>] {
-        guard let first = phases.first, first.start == start else { return phases }
-        var initialPhase = first.value
+    /// A simulated member can start and campaign at the same moment, so that no cluster state shows it as a follower.
+    /// If the episode begins with the run, we therefore prepend a cluster state with the members' initial roles.
+    private func addingInitialState(to clusterStates: [Interval<ClusterState>]) -> [Interval<ClusterState>] {
+        guard let first = clusterStates.first, first.start == start else { return clusterStates }
+        var initialState = first.value
         for (member, replica) in stages[0].before {
-            initialPhase.members[member]?.role = replica.role
-            initialPhase.members[member]?.term = replica.term
+            initialState.members[member]?.role = replica.role
+            initialState.members[member]?.term = replica.term
         }
-        return [Interval(start - 1, start, initialPhase)] + phases
+        return [Interval(start - 1, start, initialState)] + clusterStates
     }
 
     // MARK: - What disturbed the cluster
@@ -186,17 +185,17 @@ extension ElectionEpisode {
         guard history.payload(EntriesAppended.self, at: event - 1) == nil else { return [] }
 
         let request = RequestReceived(method: .memberChange, call: 0, sizeBytes: 0)
-        let path = history.path(ofEntry: index, leader.term, appendedAt: appendEvent, for: request)
-        guard leader.role == .leader, history.isCommittedByItsLeader(path), let commit = path.committed else {
+        let write = history.writeEvents(ofEntry: index, leader.term, appendedAt: appendEvent, for: request)
+        guard leader.role == .leader, history.isCommittedByItsLeader(write), let commit = write.committed else {
             return []
         }
 
         // The old voters decide whether the change is committed. We leave out the joint case, which has two sets.
         let voters = leader.configuration.voters
-        let quorum = EpisodeStep.QuorumCount(members: path.holders.filter(voters.contains), voters: voters.count)
+        let quorum = EpisodeStep.QuorumCount(members: write.holders.filter(voters.contains), voters: voters.count)
         guard commit < event, quorum.isMajority, leader.configuration.outgoing.isEmpty else { return [] }
-        let appends = path.followers.map(\.firstSent).filter { $0 < commit }
-        let replies = path.followers.filter { quorum.members.contains($0.member) }.compactMap(\.replyReceived)
+        let appends = write.followers.map(\.firstSent).filter { $0 < commit }
+        let replies = write.followers.filter { quorum.members.contains($0.member) }.compactMap(\.replyReceived)
         return [
             history.step(.appendChange(index), at: appendEvent, .detail, outgoing: appends),
             history.step(.commit(index, quorum), at: commit, .detail, incoming: replies),
@@ -248,7 +247,7 @@ extension ElectionEpisode {
         var start = waitStart(in: list, cause: cause)
         if let overdueWrite { start = history.moment(of: overdueWrite.issued) }
 
-        var chain = CriticalPath(from: start, to: history.moment(of: victory), history, list.phases)
+        var chain = CriticalPath(from: start, to: history.moment(of: victory), history, list.clusterStates)
         chain.addBlockage(of: winner, voters: voters ?? [], until: victory)
         if let overdueWrite {
             let leader = history.member(at: overdueWrite.issued)
@@ -267,7 +266,7 @@ extension ElectionEpisode {
     private func waitStart(in list: StepList, cause: EpisodeStep?) -> Int64 {
         // With several faults, the outage may have begun with an earlier one.
         if let cause {
-            let outage = list.phases.periods(where: \.isOutage).first { $0.contains(cause.moment) }
+            let outage = list.clusterStates.periods(where: \.isOutage).first { $0.contains(cause.moment) }
             return outage?.start ?? cause.moment
         }
 

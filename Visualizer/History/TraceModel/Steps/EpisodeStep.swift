@@ -33,7 +33,7 @@ package struct Instant: Hashable, Comparable {
 package struct EpisodeStep {
     package enum Kind {
         /// A fault began or ended, or a role changed while a request waited.
-        case change(PhaseChange)
+        case change(StateChange)
 
         // A client's request.
         case request, reply(ClientReply)
@@ -174,7 +174,7 @@ package struct EpisodeStep {
     package var pending: Pending?
 
     package var moment: Int64 { instant.moment }
-    package var change: PhaseChange? { if case .change(let change) = kind { change } else { nil } }
+    package var change: StateChange? { if case .change(let change) = kind { change } else { nil } }
 
     /// Marks the outgoing messages that arrived too late to affect `decision`. Does nothing if that's nil.
     ///
@@ -263,7 +263,7 @@ extension CausalHistory {
     private func isUndeliverable(_ message: SentMessage) -> Bool {
         guard message.delivery == .notRecorded, let departure = message.departure else { return false }
         let receiver = message.content.to
-        if phase(at: moment(of: departure)).obstacle(of: receiver) == .down { return true }
+        if clusterState(at: moment(of: departure)).obstacle(of: receiver) == .down { return true }
         return memberFaults(after: departure).contains { $0.target == .link(to: receiver) }
     }
 }

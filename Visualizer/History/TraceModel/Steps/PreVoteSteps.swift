@@ -8,8 +8,8 @@
 // An election's diagram tells that story as a list of steps, and we find them by walking backward from each campaign.
 // Each step has an importance: a `.detail` is hidden by default, and a crowded diagram drops the `.minor` steps next.
 //
-// An event (`Int`) is an index into the history. The events of one boot of one member, which we call a lane, have
-// consecutive indexes. So a range between two of a member's events contains only its own.
+// An event (`Int`) is an index into the history. The events of one boot have consecutive indexes. So a range between
+// two of a member's events contains only its own.
 //
 // READ NEXT  FailedPreVotes.swift
 
@@ -84,7 +84,7 @@ extension ElectionEpisode {
         // crash. We leave the contact out in that case, or if it was well before this episode.
         let contactStep = history.step(.lastContact(leader: leader), at: contact, .detail, incoming: [contact])
         let appearsAfterCrash = contactStep.incoming.contains {
-            history.phase(at: $0.sent.moment).obstacle(of: leader) == .down
+            history.clusterState(at: $0.sent.moment).obstacle(of: leader) == .down
         }
         guard !appearsAfterCrash, contactStep.moment > period.lowerBound - Self.shortDelay else { return [timeoutStep] }
         return [contactStep, timeoutStep]
@@ -102,8 +102,8 @@ extension ElectionEpisode {
 
         // We only say so if the timeout came before a normal one could have. The member's `symptomThreshold` is a safe
         // bound for that, because it's always less than the election timeout.
-        let lane = history.lanes[history.lane(of: timeout)]
-        let isEarly = nanoseconds < history.symptomThreshold(of: lane)
+        let boot = history.boots[history.boot(of: timeout)]
+        let isEarly = nanoseconds < history.symptomThreshold(of: boot)
         return EpisodeStep.Silence(leader: leader, nanoseconds: nanoseconds, isShortened: forgotLeader && isEarly)
     }
 }

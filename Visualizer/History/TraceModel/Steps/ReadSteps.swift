@@ -56,7 +56,7 @@ extension ReadEpisode {
 
     /// This read's messages of one type.
     private func messages(_ type: TraceMessageType) -> [Int] {
-        path.messages.filter { history.content($0)?.type == type }
+        events.messages.filter { history.content($0)?.type == type }
     }
 
     private func recipient(of message: Int) -> MemberID? { history.content(message)?.to }
@@ -66,10 +66,10 @@ extension ReadEpisode {
     /// The read index request that started the heartbeat round: the first to reach the leader before the round, with
     /// no restart or role change in between.
     private var successfulRequest: Int? {
-        guard let roundStart = path.roundStarted else { return nil }
+        guard let roundStart = events.roundStarted else { return nil }
         return messages(.readIndex).first { request in
             guard let received = history.partner(of: request) else { return false }
-            guard history.lane(of: received) == history.lane(of: roundStart), received < roundStart else {
+            guard history.boot(of: received) == history.boot(of: roundStart), received < roundStart else {
                 return false
             }
             let nextRoleChange = history.roleChange(after: received) ?? .max
@@ -131,7 +131,7 @@ extension ReadEpisode {
 
     /// The heartbeat round and its result. Empty if there was no round, or the leader is the only voter.
     private var confirmationSteps: [EpisodeStep] {
-        guard let roundStart = path.roundStarted, let round = history.payload(ReadRoundStarted.self, at: roundStart),
+        guard let roundStart = events.roundStarted, let round = history.payload(ReadRoundStarted.self, at: roundStart),
             members.voters != [members.leader]
         else { return [] }
 
@@ -144,7 +144,7 @@ extension ReadEpisode {
         }
 
         let end = client.end.instant
-        if let confirmation = path.roundConfirmed.map(history.instant), confirmation <= end {
+        if let confirmation = events.roundConfirmed.map(history.instant), confirmation <= end {
             for index in steps.indices { steps[index].markLateMessages(after: confirmation, shownUntil: end) }
         } else {
             // The diagram won't have a confirmation step, so any replies that did arrive go with the heartbeats.
@@ -160,7 +160,7 @@ extension ReadEpisode {
             }
         }
 
-        if let confirmation = path.roundConfirmed {
+        if let confirmation = events.roundConfirmed {
             let quorum = members.count(confirmingVoters)
             steps.append(history.step(.leadershipConfirmed(quorum), at: confirmation, incoming: countedReplies))
         }
@@ -172,7 +172,7 @@ extension ReadEpisode {
     /// The contacted member learns the read index, catches up to it if necessary, and reads the keys.
     private var resultSteps: [EpisodeStep] {
         var steps: [EpisodeStep] = []
-        if let event = path.indexKnown, let readIndex = history.payload(ReadIndexKnown.self, at: event) {
+        if let event = events.indexKnown, let readIndex = history.payload(ReadIndexKnown.self, at: event) {
             // Learning the index is only worth showing if it took a message, or the member then had to wait.
             let responses = messages(.readIndexResp)
             let isBehind = readIndex.applied < readIndex.index
@@ -180,12 +180,12 @@ extension ReadEpisode {
             let kind = EpisodeStep.Kind.readIndex(readIndex.index, applied: readIndex.applied)
             steps.append(history.step(kind, at: event, importance, incoming: responses))
 
-            if isBehind, let caughtUp = path.caughtUp {
+            if isBehind, let caughtUp = events.caughtUp {
                 let lastAppend = Array(messages(.app).suffix(1))
                 steps.append(history.step(.readIndexApplied(readIndex.index), at: caughtUp, incoming: lastAppend))
             }
         }
-        if let event = path.evaluated, let result = history.payload(RangeEvaluated.self, at: event) {
+        if let event = events.evaluated, let result = history.payload(RangeEvaluated.self, at: event) {
             steps.append(history.step(.read(result.revision), at: event))
         }
         return steps
@@ -196,12 +196,13 @@ extension ReadEpisode {
         func happenedInTime(_ event: Int?) -> Bool {
             event.map { history.instant(of: $0) <= client.end.instant } ?? false
         }
-        guard client.reply != .success, !client.isReplyUnknown, !happenedInTime(path.indexKnown) else { return nil }
-        if let roundStart = path.roundStarted, happenedInTime(roundStart) {
-            return happenedInTime(path.roundConfirmed)
+        guard client.reply != .success, !client.isReplyUnknown, !happenedInTime(events.indexKnown) else { return nil }
+        if let roundStart = events.roundStarted, happenedInTime(roundStart) {
+            return happenedInTime(events.roundConfirmed)
                 ? nil : EpisodeStep.Pending(need: .confirmation, event: roundStart)
         }
-        guard members.lacksLeader, let requested = path.requested, !path.messages.contains(where: happenedInTime) else {
+        guard members.lacksLeader, let requested = events.requested, !events.messages.contains(where: happenedInTime)
+        else {
             return nil
         }
         return EpisodeStep.Pending(need: .leaderForRead, event: requested)
@@ -211,11 +212,11 @@ extension ReadEpisode {
 
     /// Finds the measurable parts of the read's latency (CriticalPath.swift).
     private func criticalPath(of list: StepList) -> CriticalPath {
-        var chain = CriticalPath(from: client.start.moment, to: client.end.moment, history, list.phases)
-        let waitedForReadIndex = path.queued != nil
+        var chain = CriticalPath(from: client.start.moment, to: client.end.moment, history, list.clusterStates)
+        let waitedForReadIndex = events.queued != nil
         guard waitedForReadIndex else { return chain }
         chain.addBlockage(
-            of: members.contacted, voters: members.knownVoters, until: path.roundConfirmed ?? path.indexKnown)
+            of: members.contacted, voters: members.knownVoters, until: events.roundConfirmed ?? events.indexKnown)
 
         // The read index takes a request to the leader, the heartbeat whose reply completes the majority, and a
         // response. A leader only needs the heartbeat.
@@ -224,12 +225,12 @@ extension ReadEpisode {
             chain.addUndelivered(firstRequest, until: firstRequest == successfulRequest ? nil : successfulRequest)
         }
         chain.add(linkToLeader, from: successfulRequest, to: successfulRequest.flatMap(history.partner))
-        if let follower = path.confirming.last {
+        if let follower = events.confirming.last {
             let heartbeat = relevantHeartbeats.first { recipient(of: $0) == follower }
-            chain.add(.messages([members.leader, follower]), from: heartbeat, to: path.roundConfirmed)
+            chain.add(.messages([members.leader, follower]), from: heartbeat, to: events.roundConfirmed)
         }
         if members.contacted != members.leader {
-            chain.add(linkToLeader, from: path.roundConfirmed, to: path.indexKnown)
+            chain.add(linkToLeader, from: events.roundConfirmed, to: events.indexKnown)
         }
         return chain
     }

@@ -18,7 +18,7 @@ import Trace
 extension RepairEpisode {
     /// The repair's steps, as far as it got before the traces end.
     package var stepList: StepList {
-        guard let firstChange else { return StepList(recoverySteps, phases) }
+        guard let firstChange else { return StepList(recoverySteps, clusterStates) }
         var steps = recoverySteps + attemptSteps(before: logs.events[firstChange])
 
         // Add the follower's truncations and snapshots up to the point where it caught up.
@@ -36,12 +36,12 @@ extension RepairEpisode {
             }
         }
         if let end { steps.append(history.step(.caughtUp(target), at: end.event)) }
-        return StepList(steps, phases)
+        return StepList(steps, clusterStates)
     }
 
     /// What made the repair possible: the follower's return, and any election that it had to wait for.
     private var recoverySteps: [EpisodeStep] {
-        let changes = history.changeSteps(in: phases)
+        let changes = history.changeSteps(in: clusterStates)
         let recovery = changes.last(where: isReturnBeforeRepair)
         let election = changes.last { step in
             guard let end, case .won = step.change?.kind else { return false }
@@ -78,9 +78,9 @@ extension RepairEpisode {
 
 extension LogHistory {
     /// The steps for an entry that reached the followers without any repair. Empty unless we saw a leader append it.
-    package func stepList(of replication: EntryReplication, _ phases: [Interval<Phase>]) -> StepList {
+    package func stepList(of replication: EntryReplication, _ clusterStates: [Interval<ClusterState>]) -> StepList {
         let leader = replication.leader
-        guard leader.role == .leader else { return StepList([], phases) }
+        guard leader.role == .leader else { return StepList([], clusterStates) }
 
         var steps = [history.step(.append(replication.index, leader.term), at: replication.appended.event)]
         if let received = replication.firstReceiveEvent, let append = history.content(received) {
@@ -88,7 +88,7 @@ extension LogHistory {
         }
         if let commit = commitStep(of: replication) { steps.append(commit) }
         if let commitLearned = commitLearnedStep(of: replication) { steps.append(commitLearned) }
-        return StepList(steps, phases)
+        return StepList(steps, clusterStates)
     }
 
     /// The step in which the entry's own leader, or a later one, committed it.

@@ -5,8 +5,8 @@
 // or an election's term.
 //
 // This file adds the context, such as a crash or a new leader while the request was waiting. That comes from the run's
-// phases, the intervals in which no member's state changes. The timeline draws the same phases, so the two agree.
-// Times are moments, meaning clock-corrected timestamps in nanoseconds.
+// cluster states. The timeline draws the same ones, so the two agree. Times are moments, meaning clock-corrected
+// timestamps in nanoseconds.
 //
 // SHOWN BY   EpisodeStepTests
 // READ NEXT  CriticalPath.swift
@@ -18,8 +18,8 @@ import Trace
 package struct StepList {
     /// The steps in the order they happened.
     package var steps: [EpisodeStep]
-    /// The phases of the whole run.
-    package let phases: [Interval<Phase>]
+    /// The cluster states of the whole run.
+    package let clusterStates: [Interval<ClusterState>]
     /// The moment that the diagram labels as time 0.
     package let origin: Int64
     /// What the episode spent most of its time waiting for, if we know (CriticalPath.swift).
@@ -27,15 +27,15 @@ package struct StepList {
     /// How long the episode took, if that's noticeable and the traces don't show why.
     package var unexplainedDelay: Int64?
 
-    package init(_ unsorted: [EpisodeStep], _ phases: [Interval<Phase>]) {
+    package init(_ unsorted: [EpisodeStep], _ clusterStates: [Interval<ClusterState>]) {
         steps = unsorted.sorted { $0.instant < $1.instant }
-        self.phases = phases
+        self.clusterStates = clusterStates
 
         // A follower's last contact with its leader is only background, so the clock doesn't start there.
         let firstTimedStep = steps.first { step in
             if case .lastContact = step.kind { false } else { true }
         }
-        let endOfRun = phases.last?.end ?? 0
+        let endOfRun = clusterStates.last?.end ?? 0
         origin = firstTimedStep?.moment ?? endOfRun
     }
 
@@ -50,7 +50,7 @@ package struct StepList {
     package func includes(_ member: MemberID) -> Bool {
         let moments = [initialMoment] + steps.map(\.moment)
         return moments.contains { moment in
-            guard let state = phases.phase(at: moment).members[member] else { return false }
+            guard let state = clusterStates.clusterState(at: moment).members[member] else { return false }
             return state.presence != .removed
         }
     }
@@ -66,7 +66,7 @@ package struct StepList {
     }
 
     /// Makes the last matching state change at least decisive, so that it's among the last steps to be omitted.
-    mutating func promoteLastChange(where matches: (PhaseChange) -> Bool) {
+    mutating func promoteLastChange(where matches: (StateChange) -> Bool) {
         guard let index = steps.lastIndex(where: { $0.change.map(matches) == true }) else { return }
         steps[index].importance = max(steps[index].importance, .decisive)
     }
@@ -78,7 +78,7 @@ package struct StepList {
 }
 
 extension EpisodeStep {
-    /// Whether a new phase begins with this step.
+    /// Whether a new cluster state begins with this step.
     package var changesState: Bool {
         switch kind {
         case .change, .campaign, .won, .stepDown, .membership: true
@@ -90,18 +90,18 @@ extension EpisodeStep {
 extension CausalHistory {
     // MARK: - State changes
 
-    /// A step for every state change in `phases`, oldest first.
-    package func changeSteps(in phases: [Interval<Phase>]) -> [EpisodeStep] {
-        let steps = phases.changes(of: members).map(changeStep)
-        return (steps + instantRestartSteps(in: phases)).sorted { $0.instant < $1.instant }
+    /// A step for every state change in `clusterStates`, oldest first.
+    package func changeSteps(in clusterStates: [Interval<ClusterState>]) -> [EpisodeStep] {
+        let steps = clusterStates.changes(of: members).map(changeStep)
+        return (steps + instantRestartSteps(in: clusterStates)).sorted { $0.instant < $1.instant }
     }
 
-    private func changeStep(for change: PhaseChange) -> EpisodeStep {
+    private func changeStep(for change: StateChange) -> EpisodeStep {
         // A change only has a moment. To order it among other steps at that moment, find the event behind it.
         let firstIndex = roles.partitioningIndex { moment(of: $0.event) >= change.moment }
         let simultaneous = roles[firstIndex...].prefix { moment(of: $0.event) == change.moment }
         let candidates = simultaneous.filter { change.members.contains(member(at: $0.event)) }
-        let disturbance = candidates.first { $0.milestone.map(Milestone.disturbances.contains) == true }
+        let disturbance = candidates.first { $0.meaning.map(EventMeaning.disturbances.contains) == true }
         let event = change.isFault ? disturbance?.event : candidates.first?.event
 
         // A recovery sorts first in its moment, ahead of everything that was waiting for it. So does a change that
@@ -112,17 +112,17 @@ extension CausalHistory {
             kind: .change(change), member: change.member, instant: sortKey, event: event, importance: .major)
     }
 
-    /// Steps for simulated members that crashed and restarted at the same moment, which no phase shows.
-    private func instantRestartSteps(in phases: [Interval<Phase>]) -> [EpisodeStep] {
+    /// Steps for simulated members that crashed and restarted at the same moment, which no cluster state shows.
+    private func instantRestartSteps(in clusterStates: [Interval<ClusterState>]) -> [EpisodeStep] {
         var steps: [EpisodeStep] = []
         for fault in faults where isProcessExit(fault.begin) {
             guard let restart = fault.end, moment(of: restart) == fault.since else { continue }
-            let after = Interval(fault.since, fault.since, phases.phase(at: fault.since))
+            let after = Interval(fault.since, fault.since, clusterStates.clusterState(at: fault.since))
             guard after.value.members[fault.member]?.isUp == true else { continue }
 
-            let before = phases.phase(at: fault.since - 1)
-            func change(_ kind: PhaseChange.Kind) -> PhaseChange {
-                PhaseChange(kind: kind, member: fault.member, moment: fault.since, before: before, after: after)
+            let before = clusterStates.clusterState(at: fault.since - 1)
+            func change(_ kind: StateChange.Kind) -> StateChange {
+                StateChange(kind: kind, member: fault.member, moment: fault.since, before: before, after: after)
             }
             steps.append(step(.change(change(.crashed)), at: fault.begin, .major))
             steps.append(step(.change(change(.restarted)), at: restart, .major))
@@ -139,9 +139,9 @@ extension CausalHistory {
         let visibleSteps = memberSteps.filter { $0.event.map(isSuspended) != true }
         let requestSteps = [start] + visibleSteps + [end]
         let lastInstant = requestSteps.map(\.instant).max() ?? start.instant
-        let phases = backgroundPhases(for: requestSteps, until: lastInstant.moment)
+        let clusterStates = backgroundStates(for: requestSteps, until: lastInstant.moment)
 
-        let changes = changeSteps(in: phases).filter { step in
+        let changes = changeSteps(in: clusterStates).filter { step in
             // At the request's own moment, only a change on the same member is sure to have come after it.
             let isAfterStart = step.member == start.member ? step.instant > start.instant : step.moment > start.moment
             guard isAfterStart, step.instant <= lastInstant, let change = step.change else { return false }
@@ -150,34 +150,36 @@ extension CausalHistory {
             default: return change.isFault || change.isRecovery
             }
         }
-        var list = StepList(changes + requestSteps, phases)
+        var list = StepList(changes + requestSteps, clusterStates)
         list.promoteLastChange { change in
             if case .won = change.kind { true } else { false }
         }
         return list
     }
 
-    /// The run's phases, adjusted so that they neither contradict nor repeat a request's steps.
-    private func backgroundPhases(for requestSteps: [EpisodeStep], until end: Int64) -> [Interval<Phase>] {
+    /// The run's cluster states, adjusted so that they neither contradict nor repeat a request's steps.
+    private func backgroundStates(for requestSteps: [EpisodeStep], until end: Int64) -> [Interval<ClusterState>] {
         let arrival = requestSteps[0]
-        var phases = phases(until: max(span.upperBound, end))
+        var clusterStates = clusterStates(until: max(span.upperBound, end))
 
         // A member that recorded a request must have started, even if its trace doesn't give its role.
         if arrival.event != nil {
-            for index in phases.indices where phases[index].value.obstacle(of: arrival.member) == .notStarted {
-                phases[index].value.members[arrival.member]?.presence = .unknown
+            for index in clusterStates.indices
+            where clusterStates[index].value.obstacle(of: arrival.member) == .notStarted {
+                clusterStates[index].value.members[arrival.member]?.presence = .unknown
             }
         }
 
         // Unless a member was already waiting for its disk before the request, it's waiting for the request's own
-        // fsync. That step shows the wait more precisely, so we drop it from the phases.
+        // fsync. That step shows the wait more precisely, so we drop it from the cluster states.
         for step in requestSteps where step.fsync != nil {
-            let earlierState = phases.phase(at: arrival.moment - Self.noticeableTime).members[step.member]
+            let earlierState = clusterStates.clusterState(at: arrival.moment - Self.noticeableTime).members[step.member]
             if earlierState?.impairment == .waitingForDisk { continue }
-            for index in phases.indices where phases[index].value.members[step.member]?.impairment == .waitingForDisk {
-                phases[index].value.members[step.member]?.impairment = nil
+            for index in clusterStates.indices
+            where clusterStates[index].value.members[step.member]?.impairment == .waitingForDisk {
+                clusterStates[index].value.members[step.member]?.impairment = nil
             }
         }
-        return phases
+        return clusterStates
     }
 }

@@ -55,13 +55,13 @@ extension WriteEpisode {
 
     /// The step in which the write reached the database file. That happens in the background, usually long after the
     /// reply, so it isn't part of `stepList`.
-    package var databaseStep: EpisodeStep? { path.pagesDurable.map { history.step(.databaseWritten, at: $0) } }
+    package var databaseStep: EpisodeStep? { events.pagesDurable.map { history.step(.databaseWritten, at: $0) } }
 
     // MARK: - Replication
 
     /// The event in which a follower sent the write to the leader. Nil if it wasn't forwarded.
     private var forwardEvent: Int? {
-        guard let proposed = path.proposed, path.index == .zero else { return nil }
+        guard let proposed = events.proposed, events.index == .zero else { return nil }
         var nearbyEvents = Array(history.events(before: proposed, limit: Self.forwardSearchLimits.before))
         nearbyEvents += history.events(after: proposed, limit: Self.forwardSearchLimits.after)
         return nearbyEvents.first { history.payload(RaftMessageSent.self, at: $0)?.message.type == .prop }
@@ -74,16 +74,17 @@ extension WriteEpisode {
 
     /// The event in which the leader added the entry to its log. Nil if the traces show no entry.
     private var appendEvent: Int? {
-        guard leaderPath.index != .zero else { return nil }
-        return leaderPath.appended ?? leaderPath.proposed
+        guard leaderEvents.index != .zero else { return nil }
+        return leaderEvents.appended ?? leaderEvents.proposed
     }
 
     /// The leader's append, with the copies that it sent right away.
     private var appendStep: EpisodeStep? {
         guard let appendEvent else { return nil }
-        let firstSends = leaderPath.followers.map(\.firstSent)
+        let firstSends = leaderEvents.followers.map(\.firstSent)
         let immediateSends = firstSends.filter { !history.isNoticeablyLater($0, than: appendEvent) }
-        var step = history.step(.append(leaderPath.index, leaderPath.term), at: appendEvent, outgoing: immediateSends)
+        var step = history.step(
+            .append(leaderEvents.index, leaderEvents.term), at: appendEvent, outgoing: immediateSends)
 
         // If the entry was discarded, any copy still in flight when the leader stepped down came too late.
         if effect == .discarded { step.markLateMessages(after: history.endOfRole(heldAt: appendEvent)) }
@@ -94,7 +95,7 @@ extension WriteEpisode {
     private func resendSteps(until end: Instant) -> [EpisodeStep] {
         guard let appendEvent else { return [] }
         var sendEvents: [Int] = []
-        for follower in leaderPath.followers {
+        for follower in leaderEvents.followers {
             let storedEntry = follower.issued != nil || holders.contains(follower.member)
             let isRetry = follower.sent != follower.firstSent
             if storedEntry, isRetry || history.isNoticeablyLater(follower.sent, than: appendEvent) {
@@ -110,9 +111,9 @@ extension WriteEpisode {
         return sendEvents.compactMap { sendEvent in
             // An append carries the entries after its index, so it can only contain ours if that index is lower.
             guard let append = history.content(sendEvent), append.type == .app else { return nil }
-            guard append.index < leaderPath.index, history.instant(of: sendEvent) < end else { return nil }
+            guard append.index < leaderEvents.index, history.instant(of: sendEvent) < end else { return nil }
             let wasUnneeded = isCommitted && !holders.contains(append.to)
-            let kind = EpisodeStep.Kind.resend(leaderPath.index, to: append.to)
+            let kind = EpisodeStep.Kind.resend(leaderEvents.index, to: append.to)
             return history.step(kind, at: sendEvent, wasUnneeded ? .detail : .major, outgoing: [sendEvent])
         }
     }
@@ -135,18 +136,18 @@ extension WriteEpisode {
     }
 
     private var leaderDiskWrite: DiskWrite {
-        DiskWrite(member: members.leader, issued: leaderPath.issued, synced: leaderPath.synced)
+        DiskWrite(member: members.leader, issued: leaderEvents.issued, synced: leaderEvents.synced)
     }
 
-    private func diskWrite(of follower: FollowerPath) -> DiskWrite {
+    private func diskWrite(of follower: FollowerEvents) -> DiskWrite {
         DiskWrite(member: follower.member, issued: follower.issued, synced: follower.synced)
     }
 
     /// The member whose fsync completed the majority. If that fsync was slow, it's followed by any other voters whose
     /// disks were about as slow, since they could have completed the majority instead.
     private var slowestDisks: [MemberID] {
-        let writes = [leaderDiskWrite] + leaderPath.followers.map(diskWrite)
-        let decidingMember = leaderPath.decidingFollower?.member ?? members.leader
+        let writes = [leaderDiskWrite] + leaderEvents.followers.map(diskWrite)
+        let decidingMember = leaderEvents.decidingFollower?.member ?? members.leader
         let decidingWrite = writes.first { $0.member == decidingMember }
         guard isCommitted, let start = decidingWrite?.issued, let end = decidingWrite?.synced else {
             return [decidingMember]
@@ -167,9 +168,9 @@ extension WriteEpisode {
     /// quorum's last fsync, or whose own fsync isn't in the traces. The others are drawn with their fsync steps.
     private var repliesShownWithCommit: [Int] {
         guard isCommitted else { return [] }
-        let quorumFollowers = leaderPath.followers.filter { holders.contains($0.member) }
+        let quorumFollowers = leaderEvents.followers.filter { holders.contains($0.member) }
         var fsyncs = quorumFollowers.compactMap(\.synced)
-        if holders.contains(members.leader), let leaderFsync = leaderPath.synced { fsyncs.append(leaderFsync) }
+        if holders.contains(members.leader), let leaderFsync = leaderEvents.synced { fsyncs.append(leaderFsync) }
         let lastFsyncTime = fsyncs.map(history.moment).max() ?? .min
 
         return quorumFollowers.compactMap { follower in
@@ -179,7 +180,7 @@ extension WriteEpisode {
     }
 
     /// The receive event for a follower's acknowledgment, or its send event if it never arrived.
-    private func reply(of follower: FollowerPath) -> Int? {
+    private func reply(of follower: FollowerEvents) -> Int? {
         if let replyReceived = follower.replyReceived { return replyReceived }
         guard let appendReceived = follower.received else { return nil }
         return history.events(after: appendReceived, limit: Self.replySearchLimit).first {
@@ -189,7 +190,7 @@ extension WriteEpisode {
 
     private func fsyncSteps(until end: Instant) -> [EpisodeStep] {
         var steps = [fsyncStep(for: leaderDiskWrite, replies: [], until: end)]
-        for follower in leaderPath.followers {
+        for follower in leaderEvents.followers {
             var replies: [Int] = []
             if let reply = reply(of: follower), !repliesShownWithCommit.contains(reply) { replies = [reply] }
             steps.append(fsyncStep(for: diskWrite(of: follower), replies: replies, until: end))
@@ -207,7 +208,7 @@ extension WriteEpisode {
 
             // A reply is too late once the leader has committed the entry or stepped down.
             if isCommitted {
-                step.markLateMessages(after: leaderPath.committed.map(history.instant), shownUntil: end)
+                step.markLateMessages(after: leaderEvents.committed.map(history.instant), shownUntil: end)
             } else if !step.outgoing.isEmpty {
                 step.markLateMessages(after: history.endOfRole(heldAt: appendEvent ?? issued))
             }
@@ -242,12 +243,12 @@ extension WriteEpisode {
 
     /// The entry's commit, by its own leader or a later one.
     private var commitStep: EpisodeStep? {
-        if isCommitted, let committed = leaderPath.committed {
+        if isCommitted, let committed = leaderEvents.committed {
             let quorum = members.count(holders)
-            return history.step(.commit(leaderPath.index, quorum), at: committed, incoming: repliesShownWithCommit)
+            return history.step(.commit(leaderEvents.index, quorum), at: committed, incoming: repliesShownWithCommit)
         }
         guard let lateCommit else { return nil }
-        let kind = EpisodeStep.Kind.lateCommit(leaderPath.index, lateCommit.term, members.count(lateCommit.holders))
+        let kind = EpisodeStep.Kind.lateCommit(leaderEvents.index, lateCommit.term, members.count(lateCommit.holders))
         return history.step(kind, at: lateCommit.event, incoming: history.acknowledgments(before: lateCommit.event))
     }
 
@@ -259,9 +260,9 @@ extension WriteEpisode {
 
     /// The step that shows a replaced entry's end: its leader deleting it, or else a member applying a conflicting one.
     private var discardStep: EpisodeStep? {
-        let index = leaderPath.index
+        let index = leaderEvents.index
         guard effect == .discarded || isLost else { return nil }
-        guard let conflictingApply = history.applyEvent(rulingOut: index, leaderPath.term) else { return nil }
+        guard let conflictingApply = history.applyEvent(rulingOut: index, leaderEvents.term) else { return nil }
         if let truncation { return history.step(.truncate(first: index, last: index), at: truncation) }
         return history.step(.superseded(index), at: conflictingApply)
     }
@@ -279,9 +280,9 @@ extension WriteEpisode {
             event.map { history.instant(of: $0) <= client.end.instant } ?? false
         }
         guard client.reply != .success, !client.isReplyUnknown else { return nil }
-        guard happenedInTime(path.proposed) else {
-            let awaitsLeader = members.lacksLeader && [.put, .deleteRange, .txn].contains(path.request.method)
-            return awaitsLeader ? EpisodeStep.Pending(need: .leaderForWrite, event: path.received) : nil
+        guard happenedInTime(events.proposed) else {
+            let awaitsLeader = members.lacksLeader && [.put, .deleteRange, .txn].contains(events.request.method)
+            return awaitsLeader ? EpisodeStep.Pending(need: .leaderForWrite, event: events.received) : nil
         }
 
         guard let appendEvent, happenedInTime(appendEvent), isCommitted || knowsAllHolders else { return nil }
@@ -289,11 +290,11 @@ extension WriteEpisode {
 
         // The leader counts the copies each time that it hears of another, until it steps down.
         let stepDown = history.roleChange(after: appendEvent) ?? .max
-        let copies = ([leaderPath.synced] + leaderPath.followers.map(\.replyReceived)).compactMap(\.self)
+        let copies = ([leaderEvents.synced] + leaderEvents.followers.map(\.replyReceived)).compactMap(\.self)
         if let lastCount = copies.filter({ $0 < stepDown && happenedInTime($0) }).max() {
             return EpisodeStep.Pending(need: .copies, event: lastCount)
         }
-        guard let issued = leaderPath.issued, !happenedInTime(leaderPath.synced) else { return nil }
+        guard let issued = leaderEvents.issued, !happenedInTime(leaderEvents.synced) else { return nil }
         return EpisodeStep.Pending(need: .fsync, event: issued)
     }
 
@@ -302,7 +303,7 @@ extension WriteEpisode {
     /// Finds the measurable parts of the write's latency (CriticalPath.swift).
     private func criticalPath(of list: StepList) -> CriticalPath {
         let contacted = members.contacted
-        var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
+        var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.clusterStates)
         chain.addBlockage(of: contacted, voters: members.knownVoters, until: commitStep?.event ?? applied)
 
         // First the write has to reach the leader.
@@ -314,17 +315,17 @@ extension WriteEpisode {
         }
 
         // Then it waits for the copy that completes the majority. That can be a follower's or the leader's own.
-        if isCommitted, let follower = leaderPath.decidingFollower {
+        if isCommitted, let follower = leaderEvents.decidingFollower {
             let link = Wait.Reason.messages([members.leader, follower.member])
             chain.add(link, from: follower.sent, to: follower.received)
             chain.add(.fsync(slowestDisks), from: follower.issued, to: follower.synced)
             chain.add(link, from: follower.synced, to: follower.replyReceived)
-        } else if isCommitted, leaderPath.quorumReached == leaderPath.synced {
-            chain.add(.fsync(slowestDisks), from: leaderPath.issued, to: leaderPath.synced)
+        } else if isCommitted, leaderEvents.quorumReached == leaderEvents.synced {
+            chain.add(.fsync(slowestDisks), from: leaderEvents.issued, to: leaderEvents.synced)
         }
 
         // Finally, the contacted member has to learn of the commit.
-        if path.applied != nil, let commitNotice, let noticeSent = history.partner(of: commitNotice) {
+        if events.applied != nil, let commitNotice, let noticeSent = history.partner(of: commitNotice) {
             chain.add(.messages([contacted, history.member(at: noticeSent)]), from: noticeSent, to: commitNotice)
         }
         return chain

@@ -14,9 +14,9 @@ import KnownMessages
 private struct ProcessDeath {
     let member: String
     let time: Double
-    let firstSign: Fact
-    let brokenConnections: [Fact]
-    let startupLines: [Fact]
+    let firstSign: LoggedEvent
+    let brokenConnections: [LoggedEvent]
+    let startupLines: [LoggedEvent]
 }
 
 extension Diagnosis {
@@ -51,7 +51,7 @@ extension Diagnosis {
             reportKill(
                 of: death.member,
                 lastDeath: death.brokenConnections.last?.time ?? death.time,
-                citations: [kills, largeReads, death.brokenConnections, citation(election?.fact), death.startupLines],
+                citations: [kills, largeReads, death.brokenConnections, citation(election?.event), death.startupLines],
                 largeRead: largeReads.first,
                 isConfirmedByKernel: !kills.isEmpty,
                 electionNote: note(about: election))
@@ -59,18 +59,19 @@ extension Diagnosis {
     }
 
     private func processDeath(of member: String) -> ProcessDeath? {
-        let runs = evidence.runs.filter { $0.member == member }
-        guard runs.last?.exitError == nil else { return nil }
+        let processes = evidence.processes.filter { $0.member == member }
+        guard processes.last?.exitError == nil else { return nil }
 
-        let restart = firstUncleanRestart(in: runs)
-        let startupLines = restart?.newRun[.launched] ?? []
+        let restart = firstUncleanRestart(in: processes)
+        let startupLines = restart?.newProcess[.launched] ?? []
 
         // `isPlannedDisconnect` also looks a second ahead. Cancel that out, or a quick restart would excuse the crash.
         let brokenConnections = connectionFailures(toReach: member).filter { failure in
-            suggestsDeath(failure, of: runs) && !isPlannedDisconnect(failure.time - 1) && !isFromOldCluster(failure)
+            suggestsDeath(failure, of: processes) && !isPlannedDisconnect(failure.time - 1)
+                && !isFromOldCluster(failure)
         }
         guard let firstSign = brokenConnections.first ?? startupLines.first,
-            let time = brokenConnections.first?.time ?? restart?.oldRun.end
+            let time = brokenConnections.first?.time ?? restart?.oldProcess.end
         else { return nil }
         return ProcessDeath(
             member: member, time: time, firstSign: firstSign, brokenConnections: brokenConnections,
@@ -78,18 +79,20 @@ extension Diagnosis {
     }
 
     /// Whether a peer's connection failure looks like the sudden end of one of these processes.
-    private func suggestsDeath(_ failure: Fact, of runs: [ProcessRun]) -> Bool {
+    private func suggestsDeath(_ failure: LoggedEvent, of processes: [LoggedProcess]) -> Bool {
         // Go etcd ends its responses properly when it shuts down, so a truncated one is enough.
         if failure.mentions(["unexpected EOF"]) { return true }
 
         // Our server always just closes them. So we need the process's own log, and it must end without a shutdown.
         guard failure.mentions(["closed the connection before its response was complete"]) else { return false }
-        guard let run = runs.last(where: { $0.start < failure.time }), !run[.ready].isEmpty else { return false }
-        return run.end <= failure.time && run.facts(of: [.stopping, .wasRemoved]).isEmpty
+        guard let process = processes.last(where: { $0.start < failure.time }), !process[.ready].isEmpty else {
+            return false
+        }
+        return process.end <= failure.time && process.events(of: [.stopping, .wasRemoved]).isEmpty
     }
 
     /// The member that a line about an out-of-memory kill refers to, or nil if we can't tell.
-    private func victim(of oomKill: Fact, among deaths: [ProcessDeath]) -> String? {
+    private func victim(of oomKill: LoggedEvent, among deaths: [ProcessDeath]) -> String? {
         // Look for a member's host or pod name in the line, then in the command that printed it, then in the prompt.
         let context = "\(oomKill.message) \(oomKill["command"] ?? "") \(oomKill.member)"
         for word in context.split(whereSeparator: { " @:".contains($0) }) {
@@ -103,18 +106,22 @@ extension Diagnosis {
     }
 
     /// Finds a process that came up and was later succeeded by another, without having logged a reason to exit.
-    private func firstUncleanRestart(in runs: [ProcessRun]) -> (oldRun: ProcessRun, newRun: ProcessRun)? {
-        for (oldRun, newRun) in zip(runs, runs.dropFirst()) where !isFromOldCluster(oldRun.facts[0]) {
-            let endedSilently = oldRun[.stopping].isEmpty && oldRun[.wasRemoved].isEmpty && oldRun.exitError == nil
-            guard endedSilently, !oldRun[.ready].isEmpty else { continue }
-            if !newRun[.launched].isEmpty, newRun.start >= oldRun.end { return (oldRun, newRun) }
+    private func firstUncleanRestart(in processes: [LoggedProcess]) -> (
+        oldProcess: LoggedProcess, newProcess: LoggedProcess
+    )? {
+        for (oldProcess, newProcess) in zip(processes, processes.dropFirst())
+        where !isFromOldCluster(oldProcess.events[0]) {
+            let endedSilently =
+                oldProcess[.stopping].isEmpty && oldProcess[.wasRemoved].isEmpty && oldProcess.exitError == nil
+            guard endedSilently, !oldProcess[.ready].isEmpty else { continue }
+            if !newProcess[.launched].isEmpty, newProcess.start >= oldProcess.end { return (oldProcess, newProcess) }
         }
         return nil
     }
 
     /// Reports a dead process. We blame memory if the kernel says so, or if it was serving a large read at the time.
     func reportKill(
-        of member: String, lastDeath: Double, citations: [[Fact]], largeRead: Fact? = nil,
+        of member: String, lastDeath: Double, citations: [[LoggedEvent]], largeRead: LoggedEvent? = nil,
         isConfirmedByKernel: Bool = false, electionNote: String
     ) {
         let isOutOfMemory = isConfirmedByKernel || largeRead != nil
@@ -169,8 +176,8 @@ extension Diagnosis {
         }
     }
 
-    func reportUnreachable(_ member: String, citing facts: [Fact]) {
-        let first = facts[0]
+    func reportUnreachable(_ member: String, citing events: [LoggedEvent]) {
+        let first = events[0]
         let since = first.seconds > 0 ? Timestamp(seconds: first.start).timeOfDay : first.timeOfDay
         report(
             Finding(
@@ -178,7 +185,7 @@ extension Diagnosis {
                 about: [member],
                 explanation: "\(member) has been unreachable since \(since) or earlier. Either it isn't running or "
                     + "its network is down. Until it's back, the cluster can tolerate one fewer failure.",
-                citations: [facts],
+                citations: [events],
                 basis: .inferred("Nothing from \(member) itself says why."),
                 steps: [.text("On its machine:"), .command("systemctl status etcd; journalctl -u etcd -n 50")],
                 fault: .unreachable))
@@ -198,7 +205,7 @@ extension Diagnosis {
                     "No leader is reported by \(leaderless.map(\.member).asEnglishList)",
                     explanation:
                         "A member can't accept writes without a leader. A brief gap is normal during an election.",
-                    citations: leaderless.map { [$0.fact] },
+                    citations: leaderless.map { [$0.event] },
                     basis: .inferred("The status shows no leader."),
                     missingEvidence: missingEvidence,
                     steps: KnownMessages["no-majority"].advice))
@@ -213,7 +220,7 @@ extension Diagnosis {
                     about: [status.member],
                     explanation: "It has applied \(applied) of \(committed) committed entries. It's either catching up "
                         + "or blocked by a request or its disk.",
-                    citations: [[status.fact]],
+                    citations: [[status.event]],
                     basis: .inferred("The two indexes are normally close."),
                     missingEvidence: missingEvidence,
                     steps: [

@@ -31,7 +31,7 @@ private enum Threshold {
 /// A finished compaction or defragmentation.
 private struct MaintenanceOperation {
     /// The line that was logged when it finished.
-    let completion: Fact
+    let completion: LoggedEvent
     let seconds: Double
 }
 
@@ -111,7 +111,7 @@ extension Diagnosis {
     }
 
     /// The slow requests that finished during the operation or right after it.
-    private func slowRequests(during operation: MaintenanceOperation) -> [Fact] {
+    private func slowRequests(during operation: MaintenanceOperation) -> [LoggedEvent] {
         let start = operation.completion.time - operation.seconds
         let end = operation.completion.time + Self.slowRequestThreshold
 
@@ -137,7 +137,7 @@ extension Diagnosis {
         reportHeavyRequests(heaviest, slowest: slowest)
     }
 
-    private func isLargeTransaction(_ transaction: Fact) -> Bool {
+    private func isLargeTransaction(_ transaction: LoggedEvent) -> Bool {
         let request = transaction.requestText
         if request.occurrences(of: "range_end:") >= Threshold.transactionOperations { return true }
         if request.containsAny("sort_target:VALUE") { return true }
@@ -147,19 +147,19 @@ extension Diagnosis {
             && request.occurrences(of: "request_put:") >= Threshold.transactionPuts
     }
 
-    private func mayBeLargeDeletion(_ deletion: Fact) -> Bool {
+    private func mayBeLargeDeletion(_ deletion: LoggedEvent) -> Bool {
         guard let count = deletedKeyCount(of: deletion) else { return true }
         return count >= Threshold.keyCount
     }
 
     /// Only the member that the client contacted logs this count, in a separate line. Nil if we don't have that line.
-    private func deletedKeyCount(of deletion: Fact) -> Int? {
+    private func deletedKeyCount(of deletion: LoggedEvent) -> Int? {
         let toleranceSeconds = 2.0
         let calls = evidence[.slowCall].between(deletion.time - toleranceSeconds, deletion.time + toleranceSeconds)
         return calls.mentioning("DeleteRange").first?.number("response count")
     }
 
-    private func reportHeavyRequests(_ requests: [Fact], slowest: Fact) {
+    private func reportHeavyRequests(_ requests: [LoggedEvent], slowest: LoggedEvent) {
         // Any other slow request, up to a second after the last heavy one, was only waiting.
         let heavyIDs = Set(requests.map(ObjectIdentifier.init))
         let concurrent = evidence[.slowRequest].between(requests[0].start, requests[requests.count - 1].time + 1)
@@ -191,24 +191,24 @@ extension Diagnosis {
                 steps: steps))
     }
 
-    private func describeHeavyRequest(_ fact: Fact, on members: String) -> RequestDescription {
-        let request = fact.requestText
-        let prefix = fact.requestedKey
-        let latency = fact.seconds.asDuration
-        if fact.isLargeRead {
+    private func describeHeavyRequest(_ event: LoggedEvent, on members: String) -> RequestDescription {
+        let request = event.requestText
+        let prefix = event.requestedKey
+        let latency = event.seconds.asDuration
+        if event.isLargeRead {
             return RequestDescription(
                 title: "Large range reads of \(prefix) slowed down \(members)",
-                explanation: "Clients read \(fact.readSummary), which took up to \(latency). Reads this large starve "
+                explanation: "Clients read \(event.readSummary), which took up to \(latency). Reads this large starve "
                     + "other requests of CPU and memory.",
                 advice: "Have these clients paginate (--limit), or read once and then watch for changes.")
         }
 
         let operationCount = request.occurrences(of: "request_")
         if request.containsAny("delete_range:"), operationCount < Threshold.transactionOperations {
-            let count = deletedKeyCount(of: fact).map(String.init) ?? "all"
+            let count = deletedKeyCount(of: event).map(String.init) ?? "all"
             return RequestDescription(
                 title: "One large deletion under \(prefix) blocked \(members)",
-                explanation: "At \(fact.timeOfDay), one request deleted \(count) keys under \(prefix). That took "
+                explanation: "At \(event.timeOfDay), one request deleted \(count) keys under \(prefix). That took "
                     + "\(latency), and every member has to finish the whole deletion before it can "
                     + "apply anything else.",
                 advice: "Delete in small batches with pauses in between, or attach these keys to leases.")
@@ -235,7 +235,7 @@ extension Diagnosis {
 
 // MARK: - Reading etcd's slow request warnings
 
-extension Fact {
+extension LoggedEvent {
     /// Whether this warning is about a read that returned many keys or a lot of data.
     var isLargeRead: Bool {
         guard let response = self["response"], let keyCount = response.number(after: "range_response_count:") else {

@@ -42,7 +42,7 @@ extension Diagnosis {
         // A member that trusts the wrong CA rejects all its peers' certificates, but nobody else does. To avoid blaming
         // those, we only report the peer certificates that the most members rejected.
         let peerGroups = errorsByCertificate.filter { $0.key.kind == .peer }
-        let maxVerifierCount = peerGroups.map { verifiers(in: $0.facts).count }.max() ?? 0
+        let maxVerifierCount = peerGroups.map { verifiers(in: $0.events).count }.max() ?? 0
 
         for (certificate, errors) in errorsByCertificate where errors.count > 1 {
             if certificate.kind == .peer, verifiers(in: errors).count < maxVerifierCount { continue }
@@ -54,12 +54,12 @@ extension Diagnosis {
     }
 
     /// The members that rejected someone else's certificate in these errors.
-    private func verifiers(in errors: [Fact]) -> [String] {
+    private func verifiers(in errors: [LoggedEvent]) -> [String] {
         errors.filter { $0.kind != .output && !$0.isRemoteTLSError }.members
     }
 
     /// The certificate that a handshake error is about, or nil if we can't tell who holds it.
-    private func rejectedCertificate(in error: Fact) -> Certificate? {
+    private func rejectedCertificate(in error: LoggedEvent) -> Certificate? {
         let isLoggedByHolder = error.isRemoteTLSError
 
         // An outgoing connection failed, from a client or from a member to its peer.
@@ -78,7 +78,7 @@ extension Diagnosis {
         return Certificate(kind: isFromPeer ? .peer : .client, holder: remote)
     }
 
-    private func reportRejection(of certificate: Certificate, errors: [Fact]) {
+    private func reportRejection(of certificate: Certificate, errors: [LoggedEvent]) {
         // The errors can match several catalog entries. The highest-ranked one gives the most specific reason.
         let entries = KnownMessages.ranked.filter { $0.name.hasPrefix("certificate-") }
         let bestEntry = entries.first { entry in errors.contains { $0.entry === entry } }
@@ -138,7 +138,7 @@ extension Diagnosis {
     }
 }
 
-extension Fact {
+extension LoggedEvent {
     /// Whether the line says that the other side aborted the TLS handshake.
     var isRemoteTLSError: Bool { mentions(["remote error"]) }
 }

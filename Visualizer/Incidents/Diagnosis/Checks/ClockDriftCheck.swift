@@ -38,7 +38,7 @@ extension Diagnosis {
                 ]))
     }
 
-    private func driftSeconds(in warning: Fact) -> Double {
+    private func driftSeconds(in warning: LoggedEvent) -> Double {
         // Early 3.4 releases swap the drift with the round-trip time. etcd only warns about a drift of over a second,
         // so a smaller value means that the fields are swapped.
         let loggedDrift = warning.duration("clock-drift")

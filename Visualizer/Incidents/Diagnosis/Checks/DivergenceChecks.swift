@@ -20,7 +20,7 @@ struct DataDivergence {
     let member: String
     let otherMember: String
     let explanation: String
-    let citations: [[Fact]]
+    let citations: [[LoggedEvent]]
     /// What we'd need to rule out that one of them is just lagging.
     var missingEvidence: [String] = []
 
@@ -73,7 +73,9 @@ extension Diagnosis {
     }
 
     /// The hash mismatches found by etcd's corruption check, or by our comparison of live members (LiveCluster.swift).
-    var hashMismatches: [Fact] { (evidence[.hashMismatch] + fatalErrors.mentioning("data inconsistency")).sortedByTime }
+    var hashMismatches: [LoggedEvent] {
+        (evidence[.hashMismatch] + fatalErrors.mentioning("data inconsistency")).sortedByTime
+    }
 
     /// The only member that differs from several others. Nil if the evidence doesn't single one out.
     var divergedMember: String? {
@@ -98,7 +100,7 @@ extension Diagnosis {
             + "key \(change.key)."
 
         // If both write-ahead logs have the request behind that change, we can rule out a replication problem.
-        var citations: [[Fact]] = []
+        var citations: [[LoggedEvent]] = []
         if let request = other.requestsByRevision(ofKey: change.key)[change.revision] {
             citations.append(other.cite("entry \(request.index) of term \(request.term) wrote it: \(request.summary)"))
             if store.requests.contains(where: { $0.index == request.index && $0.summary == request.summary }) {
@@ -152,7 +154,7 @@ extension Diagnosis {
             member: status.member,
             otherMember: other.member,
             explanation: "\(status.member) and \(other.member) have different hashes for the same revisions.",
-            citations: [[status.fact], [other.fact]])
+            citations: [[status.event], [other.event]])
     }
 
     private func compareRevisions(_ status: MemberStatus, _ other: MemberStatus) -> DataDivergence? {
@@ -179,7 +181,7 @@ extension Diagnosis {
             explanation: "\(status.member) has revision \(revision) at entry \(index) of the Raft log, but "
                 + "\(other.member) has revision \(otherRevision) at entry \(otherIndex). Applying the same entries "
                 + "must produce the same revision.",
-            citations: [[status.fact], [other.fact]],
+            citations: [[status.event], [other.event]],
             missingEvidence: missingEvidence)
     }
 }

@@ -53,29 +53,29 @@ extension Diagnosis {
                 about: injections.members,
                 explanation: explanation,
                 events: events.suffix(Self.maxListedEvents).map(\.line),
-                citations: injections.grouped { $0.member + $0.message }.map(\.facts),
+                citations: injections.grouped { $0.member + $0.message }.map(\.events),
                 basis: .stated("The faults were recorded."),
                 steps: [.text("See what each member did on the timeline:"), .command(timelineCommand)]))
     }
 
     /// A fault is in both a member's log and its trace. We keep the log's line only if there's no trace.
-    private func withoutDuplicates(_ facts: [Fact]) -> [Fact] {
-        let tracedMembers = facts.filter { $0.injection != nil }.members
-        return facts.filter { $0.injection != nil || !tracedMembers.contains($0.member) }
+    private func withoutDuplicates(_ events: [LoggedEvent]) -> [LoggedEvent] {
+        let tracedMembers = events.filter { $0.injection != nil }.members
+        return events.filter { $0.injection != nil || !tracedMembers.contains($0.member) }
     }
 
-    private func describeInjection(_ fact: Fact) -> String {
-        guard let injection = fact.injection else {
-            let change = fact.kind == .injected ? "gets a fault" : "no longer has this fault"
-            return "\(fact.member) \(change): \(fact["effect"] ?? "unknown")"
+    private func describeInjection(_ event: LoggedEvent) -> String {
+        guard let injection = event.injection else {
+            let change = event.kind == .injected ? "gets a fault" : "no longer has this fault"
+            return "\(event.member) \(change): \(event["effect"] ?? "unknown")"
         }
         var names: [MemberID: String] = [:]
         for peer in injection.unreachable { names[peer] = evidence.name(of: "\(peer)") }
-        return "\(fact.member) \(injection.caption(MemberNames(names)))"
+        return "\(event.member) \(injection.caption(MemberNames(names)))"
     }
 
     /// The restart that ended an injected crash. Nil for any other fault, or if the member stayed down.
-    private func restart(after injection: Fact) -> ListedEvent? {
+    private func restart(after injection: LoggedEvent) -> ListedEvent? {
         guard injection.injection?.fault.isCrash == true else { return nil }
         guard let launch = evidence[.launched].of(injection.member).first(after: injection.time) else { return nil }
         return ListedEvent(time: launch.time, text: "\(injection.member) restarts")

@@ -9,7 +9,7 @@
 //     a hint or a symptom                                   last, and only if we've found nothing better
 //
 // An entry only matches a phrase, which could also appear in an unrelated line. So we're only certain of a cause if we
-// recognize the rest of the line too (`Fact.Context`).
+// recognize the rest of the line too (`LoggedEvent.Context`).
 //
 // READ NEXT  MembershipChecks.swift
 
@@ -31,7 +31,7 @@ struct MessageTopic: Hashable, Comparable {
 /// Log lines that have the same catalog entry and topic.
 private struct MessageGroup {
     let entry: KnownMessage
-    let facts: [Fact]
+    let events: [LoggedEvent]
     /// Nil if the lines don't say who they're about.
     let subject: String?
 }
@@ -40,7 +40,7 @@ extension Diagnosis {
     // MARK: - Fatal errors
 
     /// The errors that made processes exit, in time order.
-    var fatalErrors: [Fact] { evidence.runs.compactMap(\.exitError).sortedByTime }
+    var fatalErrors: [LoggedEvent] { evidence.processes.compactMap(\.exitError).sortedByTime }
 
     /// Reports the known causes among fatal errors, and among the problems we found in data files and metrics.
     func findFailedStarts() {
@@ -52,13 +52,13 @@ extension Diagnosis {
             let failureTopic = topic(of: entry, for: failure)
             if findings.contains(where: { $0.entry === entry && $0.topic == failureTopic }) { continue }
             let repeats = evidence.warnings.filter { $0.entry === entry && topic(of: entry, for: $0) == failureTopic }
-            let facts = failure.entry === entry ? repeats : [failure] + repeats
-            report(entry, citing: facts, failedMember: failure.member)
+            let events = failure.entry === entry ? repeats : [failure] + repeats
+            report(entry, citing: events, failedMember: failure.member)
         }
     }
 
     /// The entry that explains a failure. That's the one it matches, unless the member's other lines reveal more.
-    private func underlyingCause(of failure: Fact) -> KnownMessage? {
+    private func underlyingCause(of failure: LoggedEvent) -> KnownMessage? {
         // etcd mistakes some corruption for a torn write and truncates the WAL. Then it fails on the missing entries.
         if failure.entry?.name == "lost-entries", !evidence[.walRepaired].of(failure.member).isEmpty {
             return KnownMessages["log-damaged"]
@@ -81,7 +81,7 @@ extension Diagnosis {
             // Lines without a subject add nothing once we've reported the same message.
             if isReported(group.entry), group.subject == nil { continue }
             if isTransient(group) || isBlamed(group.subject ?? "") { continue }
-            report(group.entry, citing: group.facts)
+            report(group.entry, citing: group.events)
         }
     }
 
@@ -91,9 +91,9 @@ extension Diagnosis {
         if group.entry.name == "removed-peer",
             let removal = evidence[.memberRemoved].first(where: { peer(of: $0) == group.subject })
         {
-            return group.facts[group.facts.count - 1].time - removal.time < group.entry.graceSeconds
+            return group.events[group.events.count - 1].time - removal.time < group.entry.graceSeconds
         }
-        return clusterOverview.isHealthy && group.facts.timeSpan < group.entry.graceSeconds
+        return clusterOverview.isHealthy && group.events.timeSpan < group.entry.graceSeconds
     }
 
     /// If we have no cause yet, reports a message that narrows the fault down to a few possibilities.
@@ -110,27 +110,27 @@ extension Diagnosis {
 
     private func reportIfSignificant(_ group: MessageGroup) {
         // Healthy members log hints and symptoms now and then. If all are healthy, only outside observations count.
-        var facts = group.facts
-        if clusterOverview.isHealthy { facts = facts.filter { [.output, .measured, .status].contains($0.kind) } }
-        if !facts.isEmpty { report(group.entry, citing: facts) }
+        var events = group.events
+        if clusterOverview.isHealthy { events = events.filter { [.output, .measured, .status].contains($0.kind) } }
+        if !events.isEmpty { report(group.entry, citing: events) }
     }
 
     /// The warnings and errors that neither a finding nor a planned operation accounts for.
-    var unexplainedWarnings: [Fact] {
-        evidence.warnings.filter { fact in
-            guard needsExplanation(fact) else { return false }
+    var unexplainedWarnings: [LoggedEvent] {
+        evidence.warnings.filter { event in
+            guard needsExplanation(event) else { return false }
 
             // A shutdown is only worth mentioning if the member never came back.
-            if fact.kind == .stopping { return evidence[.launched].of(fact.member).first(after: fact.time) == nil }
+            if event.kind == .stopping { return evidence[.launched].of(event.member).first(after: event.time) == nil }
 
             // A planned operation excuses the members' warnings around that time, but not errors or client output.
-            let isExcusable = !fact.isSevere && fact.kind != .output && fact.time != 0
-            return !isExcusable || !isPlanned(fact.time)
+            let isExcusable = !event.isSevere && event.kind != .output && event.time != 0
+            return !isExcusable || !isPlanned(event.time)
         }
     }
 
     /// Whether a warning may be about etcd, isn't known to be harmless, and isn't covered by a finding.
-    private func needsExplanation(_ warning: Fact) -> Bool {
+    private func needsExplanation(_ warning: LoggedEvent) -> Bool {
         guard !isExplained(warning), warning.context != .otherProgram else { return false }
         guard let entry = warning.entry else { return true }
         return entry.rank != .notice && !isReported(entry)
@@ -145,43 +145,43 @@ extension Diagnosis {
     }
 
     /// Groups lines in the order of their entries' ranks. Within an entry, groups that have a subject come first.
-    private func messageGroups(in facts: [Fact]) -> [MessageGroup] {
-        let factsByEntry = Dictionary(grouping: facts) { $0.entry?.name }
+    private func messageGroups(in events: [LoggedEvent]) -> [MessageGroup] {
+        let eventsByEntry = Dictionary(grouping: events) { $0.entry?.name }
         return KnownMessages.ranked.flatMap { entry in
-            let matches = factsByEntry[entry.name] ?? []
+            let matches = eventsByEntry[entry.name] ?? []
             let groups = matches.grouped { topic(of: entry, for: $0) }.map { group in
-                MessageGroup(entry: entry, facts: group.facts, subject: group.key.subject)
+                MessageGroup(entry: entry, events: group.events, subject: group.key.subject)
             }
             return groups.filter { $0.subject != nil } + groups.filter { $0.subject == nil }
         }
     }
 
-    private func topic(of entry: KnownMessage, for fact: Fact) -> MessageTopic {
-        var topic = MessageTopic(subject: subject(of: entry, in: fact))
-        if entry.hasPortPlaceholder, let address = fact.error.text(after: "listen tcp ") {
+    private func topic(of entry: KnownMessage, for event: LoggedEvent) -> MessageTopic {
+        var topic = MessageTopic(subject: subject(of: entry, in: event))
+        if entry.hasPortPlaceholder, let address = event.error.text(after: "listen tcp ") {
             topic.port = address.split(separator: ":").last.map(String.init)
         }
         return topic
     }
 
     /// The member or host that the entry's title refers to. Nil if the line doesn't say.
-    private func subject(of entry: KnownMessage, in fact: Fact) -> String? {
+    private func subject(of entry: KnownMessage, in event: LoggedEvent) -> String? {
         // For a client's line, `member` is the client's own machine. For a failed status request, it's the endpoint.
-        let isFromClient = fact.kind == .output || fact.kind == .status
+        let isFromClient = event.kind == .output || event.kind == .status
         let subject: String? =
             switch entry.subjectPlaceholder {
-            case "member": isFromClient ? nil : fact.member
-            case "peer": peer(of: fact)
-            case "sender": fact["remote-addr"].map { evidence.name(of: $0.host) }
-            case "host": fact.error.text(after: "lookup ", until: " :") ?? fact["host"]?.host
+            case "member": isFromClient ? nil : event.member
+            case "peer": peer(of: event)
+            case "sender": event["remote-addr"].map { evidence.name(of: $0.host) }
+            case "host": event.error.text(after: "lookup ", until: " :") ?? event["host"]?.host
             default: nil
             }
         return subject == "" ? nil : subject
     }
 
     /// Fills in the entry's title template with the subject and port from a log line.
-    func title(of entry: KnownMessage, for fact: Fact) -> String {
-        let topic = topic(of: entry, for: fact)
+    func title(of entry: KnownMessage, for event: LoggedEvent) -> String {
+        let topic = topic(of: entry, for: event)
         var values: [String: String] = [:]
         if let placeholder = entry.subjectPlaceholder { values[placeholder] = topic.subject }
         if let host = values["sender"], !evidence.members.contains(host) { values["sender"] = "A client on \(host)" }
@@ -191,18 +191,18 @@ extension Diagnosis {
 
     // MARK: - Building the finding
 
-    /// Reports what a catalog entry says about `facts`. If the problem stopped a member, that's `failedMember`.
-    func report(_ entry: KnownMessage, citing facts: [Fact], failedMember: String? = nil) {
-        let topic = topic(of: entry, for: facts[0])
+    /// Reports what a catalog entry says about `events`. If the problem stopped a member, that's `failedMember`.
+    func report(_ entry: KnownMessage, citing events: [LoggedEvent], failedMember: String? = nil) {
+        let topic = topic(of: entry, for: events[0])
         let subjectName = topic.subject.map(evidence.name(of:))
         let blamedMembers = evidence.members.filter { $0 == subjectName || $0 == failedMember }
-        let bestContext = facts.map(\.context).min() ?? .known
+        let bestContext = events.map(\.context).min() ?? .known
 
-        var title = title(of: entry, for: facts[0])
+        var title = title(of: entry, for: events[0])
         if bestContext == .otherProgram { title += ", if this line is about etcd at all" }
 
-        var explanation = entry.meaning + details(of: entry, for: facts[0])
-        let recoveryTime = failedMember.flatMap { timeOfRecovery(of: $0, after: facts[facts.count - 1].time) }
+        var explanation = entry.meaning + details(of: entry, for: events[0])
+        let recoveryTime = failedMember.flatMap { timeOfRecovery(of: $0, after: events[events.count - 1].time) }
         if recoveryTime != nil { explanation += " Later it started successfully." }
 
         let remedy: Remedy? =
@@ -219,9 +219,9 @@ extension Diagnosis {
                 title,
                 about: hasRecovered ? [] : blamedMembers,
                 explanation: explanation,
-                citations: citations(for: facts, blaming: blamedMembers, until: recoveryTime ?? .infinity),
+                citations: citations(for: events, blaming: blamedMembers, until: recoveryTime ?? .infinity),
                 basis: basis(for: entry, context: bestContext),
-                missingEvidence: missingEvidence(for: entry, in: facts, context: bestContext),
+                missingEvidence: missingEvidence(for: entry, in: events, context: bestContext),
                 steps: entry.advice,
                 remedy: hasRecovered ? nil : remedy,
                 entry: entry,
@@ -231,24 +231,24 @@ extension Diagnosis {
 
     /// When a member next came up and found a leader. Nil if it never did.
     func timeOfRecovery(of member: String, after time: Double) -> Double? {
-        let laterRuns = evidence.runs.filter { $0.member == member && $0.start > time }
-        return laterRuns.first { $0.hadLeader && !$0[.ready].isEmpty && $0.exitError == nil }?.start
+        let laterProcesses = evidence.processes.filter { $0.member == member && $0.start > time }
+        return laterProcesses.first { $0.hadLeader && !$0[.ready].isEmpty && $0.exitError == nil }?.start
     }
 
     /// Cites the shell command that produced the lines, the lines themselves, and the resulting connection failures.
-    private func citations(for facts: [Fact], blaming members: [String], until end: Double) -> [[Fact]] {
+    private func citations(for events: [LoggedEvent], blaming members: [String], until end: Double) -> [[LoggedEvent]] {
         let maxSources = 3
         let lookbackSeconds = 10.0
-        let first = facts[0]
+        let first = events[0]
         let command = evidence[.command].last { $0.message == first["command"] && $0.line < first.line }
 
         // Lines from one file share a citation, but each measurement gets its own.
-        let bySource = facts.grouped { $0.kind == .measured ? $0.file + $0.message : $0.file }
+        let bySource = events.grouped { $0.kind == .measured ? $0.file + $0.message : $0.file }
         let failures = members.map { connectionFailures(toReach: $0).between(first.time - lookbackSeconds, end) }
-        return [citation(command)] + bySource.prefix(maxSources).map(\.facts) + failures
+        return [citation(command)] + bySource.prefix(maxSources).map(\.events) + failures
     }
 
-    private func basis(for entry: KnownMessage, context: Fact.Context) -> Finding.Basis {
+    private func basis(for entry: KnownMessage, context: LoggedEvent.Context) -> Finding.Basis {
         if context == .otherProgram { return .symptom("Any program could have logged this message.") }
         return switch entry.rank {
         case .cause: .stated("The message says what is wrong.")
@@ -257,26 +257,30 @@ extension Diagnosis {
         }
     }
 
-    private func missingEvidence(for entry: KnownMessage, in facts: [Fact], context: Fact.Context) -> [String] {
+    private func missingEvidence(for entry: KnownMessage, in events: [LoggedEvent], context: LoggedEvent.Context)
+        -> [String]
+    {
         if context >= .unknownProgram { return ["evidence that etcd or an etcd client logged it"] }
         if entry.rank != .cause { return ["evidence that narrows down the cause"] }
         if context == .unknownOperation { return ["evidence of how this failure affected the member"] }
-        let isBrief = facts.timeSpan < entry.graceSeconds && facts.allSatisfy { $0.kind == .warning }
+        let isBrief = events.timeSpan < entry.graceSeconds && events.allSatisfy { $0.kind == .warning }
         return isBrief ? ["log lines showing that it persists"] : []
     }
 
     /// Extra sentences for the two entries where the member's startup lines tell us more. Empty for all others.
-    private func details(of entry: KnownMessage, for fact: Fact) -> String {
-        let runs = evidence.runs.filter { $0.member == fact.member && $0.start <= fact.time }
-        guard let currentRun = runs.last else { return "" }
+    private func details(of entry: KnownMessage, for event: LoggedEvent) -> String {
+        let processes = evidence.processes.filter { $0.member == event.member && $0.start <= event.time }
+        guard let currentProcess = processes.last else { return "" }
 
         if entry.name == "downgrade" {
-            let version = currentRun.version
-            guard let earlierRun = runs.last(where: { !$0.version.isEmpty && $0.version != version }) else { return "" }
-            return " It was running \(earlierRun.version) and is now running \(version)."
+            let version = currentProcess.version
+            guard let earlierProcess = processes.last(where: { !$0.version.isEmpty && $0.version != version }) else {
+                return ""
+            }
+            return " It was running \(earlierProcess.version) and is now running \(version)."
         }
-        if entry.name == "wrong-initial-cluster", let flag = currentRun.setting("initial-cluster") {
-            return describeMismatch(initialCluster: flag, error: fact.error)
+        if entry.name == "wrong-initial-cluster", let flag = currentProcess.setting("initial-cluster") {
+            return describeMismatch(initialCluster: flag, error: event.error)
         }
         return ""
     }

@@ -26,7 +26,7 @@ private struct ReplicaPosition {
     let index: Int
     /// The term from its status. Nil for a data directory.
     let term: Int?
-    let fact: Fact
+    let event: LoggedEvent
 
     /// A new database starts at revision 1.
     var isEmpty: Bool { revision <= 1 }
@@ -38,7 +38,7 @@ private struct LastCopy {
     let holder: String
     let otherMembers: [String]
     let explanation: String
-    let citations: [[Fact]]
+    let citations: [[LoggedEvent]]
     var missingEvidence: [String] = []
 }
 
@@ -92,7 +92,7 @@ extension Diagnosis {
             holder: newest.member,
             otherMembers: others.map(\.member).sorted(),
             explanation: "\(newest.member) is at revision \(newest.revision), and the others \(comparison)",
-            citations: positions.map { [$0.fact] })
+            citations: positions.map { [$0.event] })
     }
 
     private func couldBeLagging(_ others: [ReplicaPosition], behind newest: ReplicaPosition) -> Bool {
@@ -121,14 +121,14 @@ extension Diagnosis {
         var positions = intactDataDirectories.map { store in
             ReplicaPosition(
                 member: store.member, cluster: store.cluster, revision: store.revision, index: store.lastEntry.index,
-                term: nil, fact: store.cite("the database is at revision \(store.revision)")[0])
+                term: nil, event: store.cite("the database is at revision \(store.revision)")[0])
         }
         for status in statusesToCompare {
             guard let revision = status.revision else { continue }
             positions.append(
                 ReplicaPosition(
                     member: status.member, cluster: status.cluster, revision: revision, index: status.index ?? .max,
-                    term: status.term, fact: status.fact))
+                    term: status.term, event: status.event))
         }
 
         let newestByMember = Dictionary(positions.map { ($0.member, $0) }) { first, second in
@@ -143,53 +143,57 @@ extension Diagnosis {
 
     /// Finds a member that kept its data while all the others started empty and elected one of themselves.
     private func lastCopyByStartup() -> LastCopy? {
-        var lastEmptyRuns: [String: ProcessRun] = [:]
-        for run in evidence.runs where run.origin == .empty { lastEmptyRuns[run.member] = run }
+        var lastEmptyProcesses: [String: LoggedProcess] = [:]
+        for process in evidence.processes where process.origin == .empty {
+            lastEmptyProcesses[process.member] = process
+        }
 
         for member in evidence.members {
-            let others = Set(evidence.runs.map(\.member)).subtracting([member]).sorted()
-            let emptyRuns = others.compactMap { lastEmptyRuns[$0] }
-            guard others.count >= Self.minOtherMembers, emptyRuns.count == others.count else { continue }
-            guard electedLeaderAmongThemselves(emptyRuns) else { continue }
+            let others = Set(evidence.processes.map(\.member)).subtracting([member]).sorted()
+            let emptyProcesses = others.compactMap { lastEmptyProcesses[$0] }
+            guard others.count >= Self.minOtherMembers, emptyProcesses.count == others.count else { continue }
+            guard electedLeaderAmongThemselves(emptyProcesses) else { continue }
 
             // If the member went on to a later cluster, it's the others that were left behind.
-            guard let cluster = evidence.lastRunByMember[member]?.cluster, cluster <= emptyRuns[0].cluster else {
+            guard let cluster = evidence.lastProcessByMember[member]?.cluster, cluster <= emptyProcesses[0].cluster
+            else {
                 continue
             }
-            guard let proof = proofOfOlderData(on: member, than: emptyRuns) else { continue }
+            guard let proof = proofOfOlderData(on: member, than: emptyProcesses) else { continue }
             return LastCopy(
                 holder: member,
                 otherMembers: others,
                 explanation: "\(others.asEnglishList) started without data and formed a new cluster, but \(member) "
                     + "kept its own.",
-                citations: [[proof]] + emptyRuns.map { $0[.identified] })
+                citations: [[proof]] + emptyProcesses.map { $0[.identified] })
         }
         return nil
     }
 
     /// Whether these processes' first leader was one of them. Any other leader could have sent them the data.
-    private func electedLeaderAmongThemselves(_ runs: [ProcessRun]) -> Bool {
-        let firstLeaders = runs.compactMap { $0[.leaderSeen].first }
+    private func electedLeaderAmongThemselves(_ processes: [LoggedProcess]) -> Bool {
+        let firstLeaders = processes.compactMap { $0[.leaderSeen].first }
         guard !firstLeaders.isEmpty else { return false }
-        return firstLeaders.allSatisfy { leader in runs.contains { $0.id == leader.peer && $0.start < leader.time } }
+        return firstLeaders.allSatisfy { leader in processes.contains { $0.id == leader.peer && $0.start < leader.time }
+        }
     }
 
-    /// Finds a log line showing that the member's data can't have come from the cluster that `emptyRuns` formed.
-    private func proofOfOlderData(on member: String, than emptyRuns: [ProcessRun]) -> Fact? {
-        let runs = evidence.runs.filter { $0.member == member }
-        let runsWithCurrentData = runs[(runs.lastIndex { $0.origin == .empty } ?? 0)...]
-        let newClusterStart = emptyRuns.map(\.start).min() ?? 0
+    /// Finds a log line showing that the member's data can't have come from the cluster that `emptyProcesses` formed.
+    private func proofOfOlderData(on member: String, than emptyProcesses: [LoggedProcess]) -> LoggedEvent? {
+        let processes = evidence.processes.filter { $0.member == member }
+        let processesWithCurrentData = processes[(processes.lastIndex { $0.origin == .empty } ?? 0)...]
+        let newClusterStart = emptyProcesses.map(\.start).min() ?? 0
 
         // Either the member had a leader before the new cluster existed...
-        let leadersSeen = runsWithCurrentData.flatMap { $0[.leaderSeen] }
+        let leadersSeen = processesWithCurrentData.flatMap { $0[.leaderSeen] }
         if let earlierLeader = leadersSeen.last(where: { $0.time < newClusterStart }) { return earlierLeader }
 
         // ...or it started up with entries that the new cluster can't have sent, because it has a different cluster ID
         // or hadn't elected a leader yet.
-        var proof: Fact?
-        for run in runsWithCurrentData {
-            let isOtherCluster = run.setting("cluster-id") != emptyRuns[0].setting("cluster-id")
-            for startup in run[.raftStarted] where (startup.number("index") ?? 0) > Self.maxBootstrapEntries {
+        var proof: LoggedEvent?
+        for process in processesWithCurrentData {
+            let isOtherCluster = process.setting("cluster-id") != emptyProcesses[0].setting("cluster-id")
+            for startup in process[.raftStarted] where (startup.number("index") ?? 0) > Self.maxBootstrapEntries {
                 let leadersSince = evidence[.leaderSeen].between(newClusterStart, startup.time)
                 let hadElection = leadersSince.contains { $0.number("term") != nil }
                 if isOtherCluster || !hadElection { proof = startup }
@@ -219,7 +223,7 @@ extension Diagnosis {
             explanation: "\(newest.member) has \(index) entries in term \(newest.term), but \(leader.member) is the "
                 + "leader with only \(leader.index ?? 0) in term \(leader.term), as if the others had restarted "
                 + "without their data.",
-            citations: ([newest] + others).map { [$0.fact] },
+            citations: ([newest] + others).map { [$0.event] },
             missingEvidence: ["evidence that the statuses are from the same cluster and time"])
     }
 }

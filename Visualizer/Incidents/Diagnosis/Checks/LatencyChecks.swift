@@ -44,7 +44,7 @@ private struct FsyncMetrics {
         return slowCount >= max(minSlowCount, count / 100) && totalSeconds > maxMeanSeconds * count
     }
 
-    var citation: [Fact] {
+    var citation: [LoggedEvent] {
         let summary =
             "\(Int(slowCount)) of \(Int(count)) fsyncs took over 128 ms; "
             + "total fsync time was \(totalSeconds.asDuration)"
@@ -57,7 +57,7 @@ private struct SlowLink {
     let member: String
     let peer: String
     let roundTripSeconds: Double
-    let citation: [Fact]
+    let citation: [LoggedEvent]
 
     var ends: [String] { [member, peer] }
 }
@@ -67,7 +67,7 @@ extension Diagnosis {
     private static let heartbeatAllowance = 0.2
 
     /// The total time for which the leader couldn't send, given one late heartbeat warning per stall.
-    private func stalledSeconds(_ lateHeartbeats: [Fact]) -> Double {
+    private func stalledSeconds(_ lateHeartbeats: [LoggedEvent]) -> Double {
         lateHeartbeats.totalSeconds + Self.heartbeatAllowance * Double(lateHeartbeats.count)
     }
 
@@ -93,7 +93,7 @@ extension Diagnosis {
         }
     }
 
-    private func reportDiskUnlessStarved(of member: String, slowFsyncs: [Fact], metrics: FsyncMetrics) {
+    private func reportDiskUnlessStarved(of member: String, slowFsyncs: [LoggedEvent], metrics: FsyncMetrics) {
         let minHeartbeatDelay = 0.05
         let lateHeartbeats = evidence[.lateHeartbeat].of(member).distinctDelays.lasting(minHeartbeatDelay)
 
@@ -127,7 +127,7 @@ extension Diagnosis {
                 about: [member],
                 explanation: explanation,
                 notAtFault: "The network, the other members, and the slow requests, which only waited.",
-                citations: [slowFsyncs, metrics.citation, lateHeartbeats, citation(election?.fact), slowRequests],
+                citations: [slowFsyncs, metrics.citation, lateHeartbeats, citation(election?.event), slowRequests],
                 basis: .stated("The member times every fsync."),
                 counterevidence: explainsStalls ? [] : lateHeartbeats,
                 missingEvidence: mayBeOneOff ? ["a second slow fsync, or metrics"] : [],
@@ -180,7 +180,7 @@ extension Diagnosis {
     }
 
     /// The series of unexplained late heartbeats with the highest total delay. Empty if there are none.
-    private func worstBurstOfLateHeartbeats(from member: String) -> [Fact] {
+    private func worstBurstOfLateHeartbeats(from member: String) -> [LoggedEvent] {
         let minDelay = 0.1
         let maxGapWithinBurst = 10.0
         let delays = unexplained(evidence[.lateHeartbeat].of(member)).distinctDelays.lasting(minDelay)
@@ -188,7 +188,7 @@ extension Diagnosis {
         return bursts.max { $0.totalSeconds < $1.totalSeconds } ?? []
     }
 
-    private func showsRepeatedStalls(lateHeartbeats: [Fact], slowRequests: [Fact]) -> Bool {
+    private func showsRepeatedStalls(lateHeartbeats: [LoggedEvent], slowRequests: [LoggedEvent]) -> Bool {
         let minTotalStall = 2 * Self.electionTimeout
         if lateHeartbeats.count >= Self.minRepeatedDelays, stalledSeconds(lateHeartbeats) >= minTotalStall {
             return true
@@ -201,9 +201,9 @@ extension Diagnosis {
     }
 
     /// The rows of a process list, such as top's, in which a program other than etcd uses over half a CPU core.
-    private func cpuHogs(on member: String) -> [Fact] {
+    private func cpuHogs(on member: String) -> [LoggedEvent] {
         let maxPercent = 50.0
-        var hogs: [Fact] = []
+        var hogs: [LoggedEvent] = []
         var cpuColumn: Int?
         for line in evidence[.output].of(member) {
             let columns = line.message.split(separator: " ")
@@ -214,7 +214,9 @@ extension Diagnosis {
         return hogs
     }
 
-    private func reportStarvation(of member: String, lateHeartbeats: [Fact], slowRequests: [Fact], hogs: [Fact]) {
+    private func reportStarvation(
+        of member: String, lateHeartbeats: [LoggedEvent], slowRequests: [LoggedEvent], hogs: [LoggedEvent]
+    ) {
         let scrape = recentMetrics(of: member)
         let fsyncSeconds = scrape?[FsyncMetrics.sumMetric]
         let fsyncSummary = "fsyncs took \((fsyncSeconds ?? 0).asDuration) in total"
@@ -237,7 +239,7 @@ extension Diagnosis {
                 about: [member],
                 explanation: stalls + note(about: election),
                 notAtFault: "The network, the requests and the disk (\"likely from slow disk\" is only etcd's guess).",
-                citations: [lateHeartbeats, fsyncCitation, hogs, citation(election?.fact), slowRequests],
+                citations: [lateHeartbeats, fsyncCitation, hogs, citation(election?.event), slowRequests],
                 basis: .inferred("The member stalled repeatedly."),
                 counterevidence: isDisk ? [] : evidence[.slowFsync].of(member),
                 missingEvidence: mayBeDisk ? ["metrics to tell a slow disk from a busy CPU"] : [],
@@ -245,7 +247,7 @@ extension Diagnosis {
                 fault: isDisk ? .slowDisk : .cpuStarvation(ofLeader: wasLeader, mayBeDisk: mayBeDisk)))
     }
 
-    private func describeStalls(of member: String, lateHeartbeats: [Fact], fsyncSeconds: Double?) -> String {
+    private func describeStalls(of member: String, lateHeartbeats: [LoggedEvent], fsyncSeconds: Double?) -> String {
         let totalStall = stalledSeconds(lateHeartbeats)
         var description: String
         if let first = lateHeartbeats.first {
@@ -262,7 +264,7 @@ extension Diagnosis {
     }
 
     /// Reports that a leader didn't run for `seconds`. `wakeUp` is the line that it logged on resuming.
-    func reportPause(of member: String, seconds: Double, until wakeUp: Fact) {
+    func reportPause(of member: String, seconds: Double, until wakeUp: LoggedEvent) {
         let start = wakeUp.time - seconds
         let election = replacementElection(of: member, during: [wakeUp], since: start - Self.electionTimeout)
         let explanation =
@@ -274,7 +276,7 @@ extension Diagnosis {
                 about: [member],
                 explanation: explanation + note(about: election),
                 notAtFault: "The disk and the network, since nothing was slow before or after.",
-                citations: [citation(election?.fact), [wakeUp]],
+                citations: [citation(election?.event), [wakeUp]],
                 basis: .inferred(
                     "A partitioned member would have kept logging, but a single hung fsync also looks like a pause."),
                 steps: pauseAdvice(at: start),

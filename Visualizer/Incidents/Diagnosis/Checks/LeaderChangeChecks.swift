@@ -46,12 +46,12 @@ private struct Isolation {
     let member: String
     /// How many separate times it lost contact.
     let count: Int
-    let signs: [Fact]
+    let signs: [LoggedEvent]
     /// The lines in which it gave up its own leadership.
-    let stepDowns: [Fact]
+    let stepDowns: [LoggedEvent]
     let elections: [Election]
     /// The lines in which a leader was deposed by this member's higher term.
-    let disruptions: [Fact]
+    let disruptions: [LoggedEvent]
 
     var isFlapping: Bool { count > 1 }
     var wasLeader: Bool { !stepDowns.isEmpty }
@@ -110,11 +110,11 @@ extension Diagnosis {
         let membersWithoutHistory = evidence.members.filter { leadershipHistory[$0] == nil }
         let membersWithHistory = evidence.members.filter { leadershipHistory[$0] != nil }
         for member in membersWithoutHistory + membersWithHistory where !isBlamed(member) {
-            let loggedEpisodes = intervals.filter { $0.member == member && !isExplained($0.facts[0]) }.map(\.facts)
+            let loggedEpisodes = intervals.filter { $0.member == member && !isExplained($0.events[0]) }.map(\.events)
             var logStart = Double.infinity
             if leadershipHistory[member] != nil {
                 if loggedEpisodes.isEmpty { continue }
-                logStart = evidence.runs.first { $0.member == member }?.start ?? .infinity
+                logStart = evidence.processes.first { $0.member == member }?.start ?? .infinity
             }
 
             // For the time that its own log doesn't cover, we rely on its peers. They receive a burst of vote requests
@@ -137,7 +137,7 @@ extension Diagnosis {
         // If it came back in the same term, nobody was elected in the meantime, so even a short gap counts.
         let isSameTerm = lineBefore?["term"] == lineAfter?["term"]
         let minSeconds = isSameTerm ? Timing.minIsolation : Timing.normalElection
-        guard interval.seconds >= minSeconds, interval.facts.contains(where: { $0.kind == .campaign }) else {
+        guard interval.seconds >= minSeconds, interval.events.contains(where: { $0.kind == .campaign }) else {
             return false
         }
 
@@ -163,19 +163,19 @@ extension Diagnosis {
     }
 
     /// The lines in which a leader was deposed by a higher term, even though no other leader had been elected.
-    private var leaderDisruptions: [Fact] {
-        let electionResults = elections.map(\.fact)
-        return evidence[.higherTerm].filter { fact in
-            let lastResult = electionResults.last { $0.time < fact.time && $0.cluster == fact.cluster }
-            guard let lastResult, peer(of: lastResult) == fact.member else { return false }
+    private var leaderDisruptions: [LoggedEvent] {
+        let electionResults = elections.map(\.event)
+        return evidence[.higherTerm].filter { event in
+            let lastResult = electionResults.last { $0.time < event.time && $0.cluster == event.cluster }
+            guard let lastResult, peer(of: lastResult) == event.member else { return false }
 
             // If the leader had already stepped down, it was the partitioned one.
-            return evidence[.steppedDown].between(lastResult.time, fact.time).of(fact.member).isEmpty
+            return evidence[.steppedDown].between(lastResult.time, event.time).of(event.member).isEmpty
         }
     }
 
     /// Reports a partition. `episodes` has one group of log lines for each time that the member lost contact.
-    private func reportIsolation(of member: String, episodes: [[Fact]]) {
+    private func reportIsolation(of member: String, episodes: [[LoggedEvent]]) {
         let signs = Array(episodes.joined())
         let start = signs[0].time
         let end = signs[signs.count - 1].time + Timing.recoveryWindow
@@ -200,7 +200,7 @@ extension Diagnosis {
                 explanation: isolation.explanation,
                 notAtFault: "The other members, the disks, and the requests that failed meanwhile.",
                 citations: [
-                    isolation.stepDowns, signs, failures, isolation.disruptions, isolation.elections.map(\.fact),
+                    isolation.stepDowns, signs, failures, isolation.disruptions, isolation.elections.map(\.event),
                 ],
                 basis: .inferred("It kept running, and was the only member without a leader."),
                 missingEvidence: clusterOverview.missingEvidence,
@@ -241,13 +241,13 @@ extension Diagnosis {
     /// Whether this is a change of leader that no trace, finding or planned operation accounts for.
     private func needsExplanation(_ election: Election) -> Bool {
         guard !hasCompleteTraces, let oldLeader = election.oldLeader else { return false }
-        return !isBlamed(oldLeader) && !isExplained(election.fact) && !isPlanned(election.time)
+        return !isBlamed(oldLeader) && !isExplained(election.event) && !isPlanned(election.time)
     }
 
     /// If the leader was silent for an election timeout on both sides of `time`, returns the next line it logged.
-    private func firstLineAfterPause(of leader: String, around time: Double) -> Fact? {
-        let run = evidence.runs.last { $0.member == leader && $0.start < time }
-        guard let nextLine = run?.facts.first(after: time - Self.electionTimeout) else { return nil }
+    private func firstLineAfterPause(of leader: String, around time: Double) -> LoggedEvent? {
+        let process = evidence.processes.last { $0.member == leader && $0.start < time }
+        guard let nextLine = process?.events.first(after: time - Self.electionTimeout) else { return nil }
 
         // Stepping down for lack of a quorum points to a partition instead.
         guard nextLine.time > time + Self.electionTimeout, nextLine.kind != .steppedDown else { return nil }
@@ -256,7 +256,7 @@ extension Diagnosis {
 
     /// Reports the elections that have no clear cause as one finding, with our best guess about the first.
     private func reportMissedHeartbeats(before elections: [Election]) {
-        guard let first = elections.first(where: { !isExplained($0.fact) }), let oldLeader = first.oldLeader else {
+        guard let first = elections.first(where: { !isExplained($0.event) }), let oldLeader = first.oldLeader else {
             return
         }
         let time = first.time
@@ -274,7 +274,7 @@ extension Diagnosis {
         let likelyReason =
             if !lateHeartbeats.isEmpty {
                 "Its heartbeats went out late, so its CPU or disk was busy."
-            } else if let lastRun = evidence.lastRunByMember[oldLeader], lastRun.end < time {
+            } else if let lastProcess = evidence.lastProcessByMember[oldLeader], lastProcess.end < time {
                 "Its own logs end before that, so it crashed or its machine went down."
             } else if !failures.isEmpty {
                 "They could not reach it either, so its machine or its network failed."
@@ -285,10 +285,10 @@ extension Diagnosis {
             Finding(
                 "The leader changed because heartbeats from \(oldLeader) were missed",
                 about: [oldLeader],
-                explanation: "At \(first.fact.timeOfDay), the followers had not heard from \(oldLeader) for an "
+                explanation: "At \(first.event.timeOfDay), the followers had not heard from \(oldLeader) for an "
                     + "election timeout, and elected \(first.newLeader). \(likelyReason)",
                 notAtFault: "The member that started the election.",
-                citations: [elections.map(\.fact), lateHeartbeats, failures],
+                citations: [elections.map(\.event), lateHeartbeats, failures],
                 basis: .inferred("Apart from a transfer, only missed heartbeats trigger an election."),
                 missingEvidence: ["what \(oldLeader) was doing"],
                 steps: [
@@ -305,9 +305,9 @@ extension Diagnosis {
         report(
             Finding(
                 "The leader changed from \(oldLeader) to \(election.newLeader)",
-                explanation: "At \(election.fact.timeOfDay), \(election.newLeader) was elected. Either \(oldLeader) "
+                explanation: "At \(election.event.timeOfDay), \(election.newLeader) was elected. Either \(oldLeader) "
                     + "transferred its leadership, or it failed.",
-                citations: [[election.fact]],
+                citations: [[election.event]],
                 basis: .symptom("Only the old and the new leader log a transfer."),
                 steps: [.text("Add the logs from one of those two to the sources.")]))
     }

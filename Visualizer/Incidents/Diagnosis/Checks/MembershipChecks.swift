@@ -17,30 +17,32 @@ extension Diagnosis {
 
     /// Reports members that started up with another member's ID.
     func findCopiedDirectory() {
-        for run in evidence.runs where !run.id.isEmpty && run.setting("name") != nil && !isBlamed(run.member) {
-            let member = run.member
-            let owner = evidence.name(of: run.id)
-            let isOwnerKnown = owner != run.id
+        for process in evidence.processes
+        where !process.id.isEmpty && process.setting("name") != nil && !isBlamed(process.member) {
+            let member = process.member
+            let owner = evidence.name(of: process.id)
+            let isOwnerKnown = owner != process.id
             guard isOwnerKnown, owner != member else { continue }
 
             // A renamed member also has one ID under two names. But it never had a second ID, and doesn't receive
             // messages addressed to one.
-            let hasSecondID = !run[.memberIDMismatch].isEmpty || evidence.id(of: member) != run.id
+            let hasSecondID = !process[.memberIDMismatch].isEmpty || evidence.id(of: member) != process.id
             guard hasSecondID else { continue }
 
             // Members that were restored separately can get the same ID too, each in a cluster of its own.
-            let cluster = evidence.clusters[run.cluster]
-            if cluster.origin == .restored, !cluster.runs.contains(where: { $0.member == owner }) { continue }
+            let cluster = evidence.clusters[process.cluster]
+            if cluster.origin == .restored, !cluster.processes.contains(where: { $0.member == owner }) { continue }
             report(
                 Finding(
                     "\(member) is running with a copy of the data directory from \(owner)",
                     about: [member],
-                    explanation: "\(member) started with the ID \(run.id), which belongs to \(owner). The ID is stored "
+                    explanation:
+                        "\(member) started with the ID \(process.id), which belongs to \(owner). The ID is stored "
                         + "in the data directory, so this one was copied or cloned. Two processes now claim to be "
                         + "\(owner), and none answers as \(member).",
                     notAtFault:
                         "\(owner) and the disks. A panic about a corrupted log only means that the copy is old.",
-                    citations: [run[.identified], run[.memberIDMismatch], citation(run.exitError)],
+                    citations: [process[.identified], process[.memberIDMismatch], citation(process.exitError)],
                     basis: .stated("The logs show one ID under two names."),
                     remedy: .replace(member),
                     fault: .copiedDirectory(owner: owner)))
@@ -48,22 +50,22 @@ extension Diagnosis {
     }
 
     /// The status responses, with one group for each cluster that we can tell apart.
-    var statusesByCluster: [[Fact]] {
+    var statusesByCluster: [[LoggedEvent]] {
         let responses = evidence.statuses.filter { $0.kind == .reply }
         let byClusterID = Dictionary(grouping: responses) { $0.cluster ?? "" }.sorted { $0.key < $1.key }
-        let groups = byClusterID.map { $0.value.map(\.fact) }
+        let groups = byClusterID.map { $0.value.map(\.event) }
         if groups.count > 1 { return groups }
 
         // Separate clusters can have missing or equal IDs. But one cluster never has two leaders in the same term, so
         // each such leader stands for a cluster of its own.
         let leaderStatuses = evidence.statuses.filter(\.isLeader)
         let distinctLeaders = leaderStatuses.filter { status in
-            leaderStatuses.last { $0.id == status.id }?.fact === status.fact
+            leaderStatuses.last { $0.id == status.id }?.event === status.event
         }
         let conflictingLeaders = distinctLeaders.filter { leader in
             distinctLeaders.count { $0.term == leader.term } > 1
         }
-        return conflictingLeaders.isEmpty ? groups : conflictingLeaders.map { [$0.fact] }
+        return conflictingLeaders.isEmpty ? groups : conflictingLeaders.map { [$0.event] }
     }
 
     /// Reports that the queried endpoints don't all belong to one cluster, unless we've already found out why.
@@ -73,7 +75,7 @@ extension Diagnosis {
         guard !isReported(KnownMessages["other-cluster"]), !isReported(KnownMessages["different-data"]) else { return }
 
         var steps: [Advice] = [.text("List each cluster's members separately:")]
-        let firstOfEachCluster = evidence.statuses.filter { status in clusters.contains { $0[0] === status.fact } }
+        let firstOfEachCluster = evidence.statuses.filter { status in clusters.contains { $0[0] === status.event } }
         for status in firstOfEachCluster {
             let endpoint = status.endpoint.isEmpty ? "URL" : status.endpoint.shellQuoted
             steps.append(.command("etcdctl --endpoints=\(endpoint) member list"))
@@ -93,10 +95,10 @@ extension Diagnosis {
     func findClusterIDMismatch() {
         let mismatches = evidence[.clusterIDMismatch]
         guard let member = outlier(in: mismatches), evidence.members.contains(member) else { return }
-        guard clusterOverview.healthyRuns[member] == nil, !isBlamed(member) else { return }
+        guard clusterOverview.healthyProcesses[member] == nil, !isBlamed(member) else { return }
 
-        let runs = evidence.runs.filter { $0.member == member }
-        let wasRestored = runs.last.map { evidence.clusters[$0.cluster].origin == .restored } ?? false
+        let processes = evidence.processes.filter { $0.member == member }
+        let wasRestored = processes.last.map { evidence.clusters[$0.cluster].origin == .restored } ?? false
         let reason =
             wasRestored
             ? "It was restored from a snapshot on its own, which made it a second cluster alongside theirs."
@@ -104,7 +106,7 @@ extension Diagnosis {
                 + "on its own."
         var explanation =
             "\(member) has a different cluster ID than the others, so they reject each other's messages. \(reason)"
-        let tokens = runs.compactMap { $0.setting("initial-cluster-token") }.filter { !$0.isEmpty }
+        let tokens = processes.compactMap { $0.setting("initial-cluster-token") }.filter { !$0.isEmpty }
         if Set(tokens).count > 1 {
             explanation += " Its token changed from \(tokens[0]) to \(tokens[tokens.count - 1])."
         }
@@ -114,7 +116,7 @@ extension Diagnosis {
                 about: [member],
                 explanation: explanation,
                 notAtFault: "The network and the other members. The elections on \(member) are only a symptom.",
-                citations: [runs.last?[.identified] ?? [], mismatches],
+                citations: [processes.last?[.identified] ?? [], mismatches],
                 basis: .stated("The members compare their cluster IDs."),
                 missingEvidence: clusterOverview.missingEvidence,
                 remedy: .replace(member),
@@ -122,7 +124,7 @@ extension Diagnosis {
     }
 
     /// Both sides log a mismatch, so we look for the only member that disagrees with several others. Nil if none does.
-    private func outlier(in mismatches: [Fact]) -> String? {
+    private func outlier(in mismatches: [LoggedEvent]) -> String? {
         // An incoming request has the sender's idea of its own ID, which the cluster may not know it by. So we only
         // count the mismatches that members found in responses.
         let responses = mismatches.filter { !$0.peer.isEmpty && $0["remote-peer-server-name"] == nil }
@@ -145,18 +147,19 @@ extension Diagnosis {
         let failedStarts = fatalErrors.mentioning("too many learner").filter { $0.entry?.name != "max-learners" }
         guard !failedStarts.isEmpty || !evidence[.storedMember].mentioning("is-learner").isEmpty else { return }
 
-        // Look for a process that loaded a peer as a learner, although the member's earlier runs knew it as a voter.
+        // Look for a process that loaded a peer as a learner, although the member's earlier processes knew it as a
+        // voter.
         var knownVotersByMember: [String: Set<String>] = [:]
-        var demotions: [Fact] = []
-        for run in evidence.runs {
-            let knownVoters = knownVotersByMember[run.member] ?? []
-            let isBeforeUpgrade = run.version.hasPrefix("3.5") || run.version.hasPrefix("3.4")
+        var demotions: [LoggedEvent] = []
+        for process in evidence.processes {
+            let knownVoters = knownVotersByMember[process.member] ?? []
+            let isBeforeUpgrade = process.version.hasPrefix("3.5") || process.version.hasPrefix("3.4")
             if !isBeforeUpgrade {
-                let learners = run[.storedMember].filter { $0["recovered-remote-peer-is-learner"] == "true" }
+                let learners = process[.storedMember].filter { $0["recovered-remote-peer-is-learner"] == "true" }
                 demotions += learners.filter { knownVoters.contains($0.peer) }
             }
-            let voters = run[.configuration].flatMap { $0.memberIDs(in: "voters") }
-            knownVotersByMember[run.member] = knownVoters.union(voters)
+            let voters = process[.configuration].flatMap { $0.memberIDs(in: "voters") }
+            knownVotersByMember[process.member] = knownVoters.union(voters)
         }
 
         guard !demotions.isEmpty || !failedStarts.isEmpty else { return }
@@ -172,7 +175,7 @@ extension Diagnosis {
         guard let lastRejection = (evidence[.memberAddRejected] + clientErrors).sortedByTime.last else { return }
 
         // A cluster also rejects additions in its first few seconds. If a later attempt succeeded, all is well.
-        let additions = evidence[.memberAdded].grouped { $0.peer }.map { $0.facts[0] }
+        let additions = evidence[.memberAdded].grouped { $0.peer }.map { $0.events[0] }
         guard !additions.contains(where: { $0.time > lastRejection.time }) else { return }
 
         let disconnected = evidence.members.filter { wasDisconnected($0, at: lastRejection.time) }

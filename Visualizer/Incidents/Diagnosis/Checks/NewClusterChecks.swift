@@ -22,7 +22,7 @@ import TraceModel
 /// A revision that the cluster is known to have reached, and the line that shows it.
 private struct ObservedRevision {
     let revision: Int
-    let fact: Fact
+    let event: LoggedEvent
 }
 
 /// How far the old cluster had gotten beyond the data that a new one began with.
@@ -30,7 +30,7 @@ private struct OldProgress {
     let revision: Int
     /// Whether `revision` is really a Raft log index, which is only a rough estimate.
     var isEstimate = false
-    var citation: [Fact] = []
+    var citation: [LoggedEvent] = []
 }
 
 /// What a finding says about one way of starting a cluster.
@@ -39,7 +39,7 @@ private struct StartDescription {
     var explanation: String
     var reason: String
     var advice: String
-    var citations: [[Fact]] = []
+    var citations: [[LoggedEvent]] = []
     var missingEvidence: [String] = []
 }
 
@@ -101,12 +101,12 @@ extension Diagnosis {
                     " Meanwhile, \(rivals.members.asEnglishList) had a leader outside this cluster."
             }
             description.explanation += " A write to one cluster never reaches another."
-            description.citations.append(rivals.compactMap(\.facts.last).sortedByTime)
+            description.citations.append(rivals.compactMap(\.events.last).sortedByTime)
             steps = start.isBesideOldCluster ? [Self.adviceForDrill] : [Self.adviceForRivals] + steps
             members = (start.leftBehind + rivals + start.founders).members
         }
 
-        if evidence.clusters[..<start.number].contains(where: { !$0.runs.isEmpty }) {
+        if evidence.clusters[..<start.number].contains(where: { !$0.processes.isEmpty }) {
             steps.append(.text("To diagnose the old cluster, pass only the sources from before \(start.timeOfDay)."))
         }
         report(
@@ -174,9 +174,11 @@ extension Diagnosis {
             "At \(start.timeOfDay), \(start.names) restarted with the flag that removes all other members. It kept its "
             + "own data, so the new cluster lacks any write that hadn't reached it."
         var explanation = start.tracedSummary ?? logged
-        let removedRuns = start.leftBehind.filter { run in run[.wasRemoved].contains { $0.time > start.time } }
-        if !removedRuns.isEmpty {
-            explanation += " \(removedRuns.members.asEnglishList) learned of this and shut down."
+        let removedProcesses = start.leftBehind.filter { process in
+            process[.wasRemoved].contains { $0.time > start.time }
+        }
+        if !removedProcesses.isEmpty {
+            explanation += " \(removedProcesses.members.asEnglishList) learned of this and shut down."
         }
         return StartDescription(
             title: "\(start.names) was forced to form a new cluster",
@@ -262,9 +264,9 @@ extension Diagnosis {
     private func describeRollback(_ start: ClusterStart, to revision: Int?, summary: String) -> StartDescription? {
         // If the operator bumped the revision and the log doesn't show the result, assume that the bump was big enough.
         // A bump comes with a compaction, which the member finishes as it starts.
-        let run = start.founders[0]
+        let process = start.founders[0]
         let hasBumpFlag = !evidence[.command].mentioning("--bump-revision").isEmpty
-        if run[.storeOpened].isEmpty, hasBumpFlag || !run[.compacted].isEmpty { return nil }
+        if process[.storeOpened].isEmpty, hasBumpFlag || !process[.compacted].isEmpty { return nil }
 
         let baseline = revision ?? 0
         guard let progress = oldProgress(before: start, above: baseline) else { return nil }
@@ -287,12 +289,12 @@ extension Diagnosis {
     }
 
     /// The revision that a restored process started at, according to its log, the snapshot or the snapshot's status.
-    private func initialRevision(of run: ProcessRun) -> Int? {
-        if let logged = run.initialRevision { return logged }
+    private func initialRevision(of process: LoggedProcess) -> Int? {
+        if let logged = process.initialRevision { return logged }
         if let snapshot = evidence.stores.last(where: { $0.isSnapshot && $0.databaseCorruption == nil }) {
             return snapshot.revision
         }
-        let snapshotStatus = evidence[.output].mentioning("\"totalKey\"").last(before: run.start)
+        let snapshotStatus = evidence[.output].mentioning("\"totalKey\"").last(before: process.start)
         return snapshotStatus?.message.number(after: "\"revision\":")
     }
 
@@ -311,11 +313,11 @@ extension Diagnosis {
         // If the backup fits several clusters, some of the lost writes may be the cost of an earlier restore.
         if let traced = start.traced, traced.possibleSources.count <= 1, let lost = traced.lostWrites {
             let revision = Int(lost.lastRevision.rawValue)
-            let fact = observed?.revision == revision ? observed?.fact : nil
-            return revision > baseline ? OldProgress(revision: revision, citation: citation(fact)) : nil
+            let event = observed?.revision == revision ? observed?.event : nil
+            return revision > baseline ? OldProgress(revision: revision, citation: citation(event)) : nil
         }
         if let observed, observed.revision > baseline {
-            return OldProgress(revision: observed.revision, citation: [observed.fact])
+            return OldProgress(revision: observed.revision, citation: [observed.event])
         }
 
         // Failing that, the Raft log index in a vote request gives a rough estimate of the revision. It's too high,
@@ -329,18 +331,18 @@ extension Diagnosis {
     /// The old cluster's highest revision in any log line, trace, client output or metrics scrape.
     private func highestRevision(before start: ClusterStart) -> ObservedRevision? {
         var observations: [ObservedRevision] = []
-        let kinds = Fact.Kind.withRevision + [.output]
-        for fact in kinds.flatMap({ evidence[$0] }) where start.follows(fact) {
-            if let revision = fact.revision {
-                observations.append(ObservedRevision(revision: revision, fact: fact))
+        let kinds = LoggedEvent.Kind.withRevision + [.output]
+        for event in kinds.flatMap({ evidence[$0] }) where start.follows(event) {
+            if let revision = event.revision {
+                observations.append(ObservedRevision(revision: revision, event: event))
             }
         }
 
         // Scrapes have no timestamp, so we use those from processes that started over a second earlier.
         let metric = "etcd_debugging_mvcc_current_revision"
         for scrape in evidence.metrics where scrape["process_start_time_seconds"] < start.time - 1 {
-            for fact in scrape.cite(metric).joined() {
-                observations.append(ObservedRevision(revision: Int(scrape[metric]), fact: fact))
+            for event in scrape.cite(metric).joined() {
+                observations.append(ObservedRevision(revision: Int(scrape[metric]), event: event))
             }
         }
         return observations.max { $0.revision < $1.revision }

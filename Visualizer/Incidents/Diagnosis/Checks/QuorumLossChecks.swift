@@ -18,7 +18,7 @@ struct LastLogPosition {
     let member: String
     let term: Int
     let index: Int
-    let fact: Fact
+    let event: LoggedEvent
 }
 
 /// A group of members that's too small to elect a leader.
@@ -30,7 +30,7 @@ private struct LeaderlessMinority {
     let survivors: [String]
     /// The rest of the cluster.
     let missingMembers: [String]
-    let citations: [[Fact]]
+    let citations: [[LoggedEvent]]
     /// False if some member's log ends too soon to rule out a slow election.
     let isProlonged: Bool
 }
@@ -76,7 +76,7 @@ extension Diagnosis {
                 about: isQuorumLost ? minority.missingMembers + minority.survivors : minority.survivors,
                 explanation: explanation(of: minority, failuresByMember: failuresByMember),
                 notAtFault: "The surviving members. Their elections and timeouts are only symptoms.",
-                citations: minority.citations + failuresByMember + positions.map { [$0.fact] },
+                citations: minority.citations + failuresByMember + positions.map { [$0.event] },
                 basis: .inferred("No source shows any member with a leader since then."),
                 missingEvidence: missingEvidence,
                 steps: [Self.quorumAdvice],
@@ -98,8 +98,8 @@ extension Diagnosis {
         let members = Set(intervals.map(\.member) + statuses.members).sorted()
 
         // If another member kept logging, or saw an election from then on, these ones are merely partitioned.
-        let otherRuns = evidence.runs.filter { !members.contains($0.member) && $0[.stopping].isEmpty }
-        if otherRuns.contains(where: { $0.end > since + Self.detectionTolerance }) { return nil }
+        let otherProcesses = evidence.processes.filter { !members.contains($0.member) && $0[.stopping].isEmpty }
+        if otherProcesses.contains(where: { $0.end > since + Self.detectionTolerance }) { return nil }
         let lastElection = evidence[.leaderSeen].last { !members.contains($0.member) }
         if let lastElection, lastElection.time >= since - Self.detectionTolerance { return nil }
 
@@ -112,7 +112,7 @@ extension Diagnosis {
             members: members,
             survivors: survivors,
             missingMembers: missingMembers,
-            citations: intervals.map(\.facts) + [statuses],
+            citations: intervals.map(\.events) + [statuses],
             isProlonged: intervals.allSatisfy(\.isProlonged))
     }
 
@@ -129,7 +129,7 @@ extension Diagnosis {
         }
     }
 
-    private func explanation(of minority: LeaderlessMinority, failuresByMember: [[Fact]]) -> String {
+    private func explanation(of minority: LeaderlessMinority, failuresByMember: [[LoggedEvent]]) -> String {
         let when = minority.since > 0 ? "Since \(Timestamp(seconds: minority.since).timeOfDay)" : "In these lines"
         var explanation =
             "\(when), \(minority.members.asEnglishList) could not reach a majority of the members to elect a leader. "
@@ -152,7 +152,7 @@ extension Diagnosis {
                 "\(intervals.map(\.member).sorted().asEnglishList) are running but cannot elect a leader",
                 explanation:
                     "They keep starting elections. Either their messages are lost or delayed, or they lack a quorum.",
-                citations: intervals.map(\.facts),
+                citations: intervals.map(\.events),
                 basis: .inferred("No source shows them with a leader since then."),
                 steps: KnownMessages["no-majority"].advice))
     }
@@ -177,7 +177,7 @@ extension Diagnosis {
             let term = store.lastEntry.term
             let index = store.lastEntry.index
             let summary = "the WAL ends at entry \(index) of term \(term), the database at revision \(store.revision)"
-            return LastLogPosition(member: member, term: term, index: index, fact: store.cite(summary)[0])
+            return LastLogPosition(member: member, term: term, index: index, event: store.cite(summary)[0])
         }
 
         // Without its files, use the position that it logged in its last election. Its status is no substitute: the
@@ -187,6 +187,6 @@ extension Diagnosis {
 
         // A higher commit index does show that the log has grown since that election.
         if let commitIndex = evidence[.status].of(member).last?.number("index"), commitIndex > index { return nil }
-        return LastLogPosition(member: member, term: vote.number("term") ?? 0, index: index, fact: vote)
+        return LastLogPosition(member: member, term: vote.number("term") ?? 0, index: index, event: vote)
     }
 }

@@ -21,7 +21,7 @@ private enum SpaceCategory { case liveKeys, oldRevisions, freePages }
 private struct SpaceUsage {
     let largestCategory: SpaceCategory
     let explanation: String
-    let citations: [[Fact]]
+    let citations: [[LoggedEvent]]
     let basis: Finding.Basis
     /// The key prefix with the most data. Nil if we haven't seen any keys.
     let largestPrefix: String?

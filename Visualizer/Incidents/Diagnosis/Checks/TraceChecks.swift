@@ -1,8 +1,8 @@
 // TraceChecks.swift: reporting the faults and outages that this project's server records in its traces.
 //
 // With only server logs, we have to guess from indirect signs whether a member was paused, partitioned or waiting for
-// its disk. Traces record the difference (Impairments.swift), and the evidence has a fact for each interval in which a
-// member was impaired. These checks just report those intervals. They run before the guesses, which then have nothing
+// its disk. Traces record the difference (Impairments.swift), and the evidence has an event for each interval in which
+// a member was impaired. These checks just report those intervals. They run before the guesses, which then have nothing
 // left to explain.
 //
 // READ NEXT  InjectedFaultCheck.swift
@@ -15,22 +15,22 @@ extension Diagnosis {
 
     /// Reports each kind of fault that the traces show for each member.
     func findTracedFaults() {
-        let kinds: [Fact.Kind] = [.crashed, .vanished, .stalled, .diskWait, .silent]
+        let kinds: [LoggedEvent.Kind] = [.crashed, .vanished, .stalled, .diskWait, .silent]
         let groups = kinds.flatMap { kind in evidence[kind].grouped { $0.member } }
 
         // The first finding becomes the headline. A busy machine stalls briefly now and then, so sort by duration.
-        for (member, intervals) in groups.sorted(by: { $0.facts.totalSeconds > $1.facts.totalSeconds }) {
+        for (member, intervals) in groups.sorted(by: { $0.events.totalSeconds > $1.events.totalSeconds }) {
             let first = intervals[0]
             let last = intervals[intervals.count - 1]
             let election = replacementElection(of: member, during: [first], since: first.start)
-            let electionNote = election.map { " The members elected \($0.newLeader) at \($0.fact.timeOfDay)." } ?? ""
+            let electionNote = election.map { " The members elected \($0.newLeader) at \($0.event.timeOfDay)." } ?? ""
 
             switch first.kind {
             case .crashed:
                 let hasKnownCause = !evidence[.injected].of(member).isEmpty || !fatalErrors.of(member).isEmpty
                 if hasKnownCause { continue }
                 reportKill(
-                    of: member, lastDeath: last.start, citations: [intervals, citation(election?.fact)],
+                    of: member, lastDeath: last.start, citations: [intervals, citation(election?.event)],
                     electionNote: electionNote)
             case .vanished where last.isOngoing: reportUnreachable(member, citing: [last])
             case .stalled: reportStall(of: member, during: intervals, electionNote: electionNote)
@@ -41,7 +41,7 @@ extension Diagnosis {
         }
     }
 
-    private func reportStall(of member: String, during intervals: [Fact], electionNote: String) {
+    private func reportStall(of member: String, during intervals: [LoggedEvent], electionNote: String) {
         report(
             Finding(
                 "The process on \(member) was paused or stalled",
@@ -55,7 +55,7 @@ extension Diagnosis {
                 endTime: intervals.endTime))
     }
 
-    private func reportDiskWait(of member: String, during intervals: [Fact]) {
+    private func reportDiskWait(of member: String, during intervals: [LoggedEvent]) {
         report(
             Finding(
                 "The disk on \(member) is slow",
@@ -69,7 +69,7 @@ extension Diagnosis {
                 endTime: intervals.endTime))
     }
 
-    private func reportPartition(of member: String, during intervals: [Fact], electionNote: String) {
+    private func reportPartition(of member: String, during intervals: [LoggedEvent], electionNote: String) {
         report(
             Finding(
                 "\(member) was partitioned from other members",
@@ -122,12 +122,12 @@ extension Diagnosis {
     }
 }
 
-extension Fact {
+extension LoggedEvent {
     /// Whether this interval lasts until the end of the traces.
     var isOngoing: Bool { self["is-open"] != nil }
 }
 
-extension [Fact] {
+extension [LoggedEvent] {
     /// When the last of these intervals ended. Nil if it hasn't.
     fileprivate var endTime: Double? { contains(where: \.isOngoing) ? nil : last?.time }
 

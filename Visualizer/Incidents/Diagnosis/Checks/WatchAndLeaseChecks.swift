@@ -24,7 +24,7 @@ private struct LeaseRevocation {
     let firstKey: String
     /// Nil if the WAL no longer has the entry that granted the lease.
     let ttlSeconds: Int?
-    let citation: [Fact]
+    let citation: [LoggedEvent]
 }
 
 extension Diagnosis {
@@ -41,8 +41,8 @@ extension Diagnosis {
             guard let scrape = scrapes.last(where: { $0[MetricName.pendingEvents] >= Self.watchQueueCapacity }) else {
                 continue
             }
-            let facts = Array(scrape.cite(MetricName.slowWatchers, MetricName.pendingEvents).joined())
-            report(KnownMessages["slow-watchers"], citing: facts)
+            let events = Array(scrape.cite(MetricName.slowWatchers, MetricName.pendingEvents).joined())
+            report(KnownMessages["slow-watchers"], citing: events)
         }
     }
 
@@ -112,7 +112,7 @@ extension Diagnosis {
     }
 
     /// The first lease ID that these errors mention, in hex without leading zeros.
-    private func firstLeaseID(in errors: [Fact]) -> String? {
+    private func firstLeaseID(in errors: [LoggedEvent]) -> String? {
         for error in errors {
             guard let word = error.message.text(after: "lease "), let id = UInt64(word, radix: 16) else { continue }
             return String(id, radix: 16)

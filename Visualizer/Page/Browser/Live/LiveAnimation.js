@@ -7,7 +7,7 @@
 //
 // All times are in milliseconds.
 
-import { ChapterFacts } from "ChapterFacts.js";
+import { ChapterRows } from "ChapterRows.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
 import { required } from "Elements.js";
 import { formatSeconds, intervalsOf } from "Timeline.js";
@@ -59,7 +59,7 @@ export class LiveAnimation extends ClusterAnimation {
       intervals.push({ kind: "omitted", start: 0, end: deletedUntil, member: "", texts: [], style: "", number: 0 });
     }
 
-    super(new ChapterFacts(chapter), recording.members, null, ({ latency }) => clientCalls(intervals, latency));
+    super(new ChapterRows(chapter), recording.members, null, ({ latency }) => clientCalls(intervals, latency));
     this.replay = replay;
     this.intervals = intervals;
     this.now = now;
@@ -233,7 +233,7 @@ function oldestSharedRevision(members) {
  * @param {Link[]} cutLinks
  */
 function isBlocked({ from, to, message }, cutLinks) {
-  if (!message || message.arrivalStep >= 0) return false;
+  if (!message || message.arrivalEvent >= 0) return false;
   return cutLinks.some((cut) => cut.includes(from) && cut.includes(to));
 }
 

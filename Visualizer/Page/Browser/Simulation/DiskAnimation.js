@@ -9,12 +9,12 @@
 //
 // READ NEXT  DiskChanges.js
 
-import { countBefore } from "ChapterFacts.js";
+import { countBefore } from "ChapterRows.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
 import { changeBetween } from "DiskChanges.js";
 import { metaPageCount } from "DiskParts.js";
 
-/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import { ChapterRows } from "ChapterRows.js" */
 /** @import { DiskData, PageData, PieceData, RecordData, SandboxData } from "Types/SandboxData.js" */
 /** @import { Disk, DiskPage, PageRole, Piece, Scene, SceneDisk } from "Types/Scene.js" */
 
@@ -40,7 +40,7 @@ export class DiskAnimation extends ClusterAnimation {
   cachedDisks = new Map();
 
   /**
-   * @param {ChapterFacts} chapter
+   * @param {ChapterRows} chapter
    * @param {string[]} names The members' names.
    * @param {SandboxData} sandbox
    */

@@ -66,9 +66,9 @@ function pendingElection(animation, time) {
   if (hasWorkingLeader) return [];
 
   const timers = voters.flatMap((member) => expiringTimer(member) ?? []);
-  return timers.map(({ startStep, endStep }) => ({
-    start: animation.timeOf(startStep),
-    end: animation.timeOf(endStep),
+  return timers.map(({ startEvent, endEvent }) => ({
+    start: animation.timeOf(startEvent),
+    end: animation.timeOf(endEvent),
   }));
 }
 

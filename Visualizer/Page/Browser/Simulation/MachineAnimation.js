@@ -11,9 +11,9 @@
 
 import { DiskAnimation } from "DiskAnimation.js";
 
-/** @import { ChapterFacts } from "ChapterFacts.js" */
-/** @import { MemberFacts } from "ClusterAnimation.js" */
-/** @import { EntryFact } from "Types/ReplayData.js" */
+/** @import { ChapterRows } from "ChapterRows.js" */
+/** @import { MemberRows } from "ClusterAnimation.js" */
+/** @import { EntryRow } from "Types/ReplayData.js" */
 /** @import { ClusterHealthData, CommandLine, SandboxData, StoreData, StoredWrite } from "Types/SandboxData.js" */
 /** @import { ClusterHealth, Inventory, Machine, Scene, SceneMember } from "Types/Scene.js" */
 
@@ -31,7 +31,7 @@ export class MachineAnimation extends DiskAnimation {
   inventories;
 
   /**
-   * @param {ChapterFacts} chapter
+   * @param {ChapterRows} chapter
    * @param {SandboxData} sandbox
    */
   constructor(chapter, sandbox) {
@@ -53,20 +53,20 @@ export class MachineAnimation extends DiskAnimation {
    * Adds the member's ID, which tells apart the members that have run on the same machine.
    * @override
    * @param {string} name
-   * @param {MemberFacts} facts
-   * @param {number} step
+   * @param {MemberRows} rows
+   * @param {number} event
    */
-  member(name, facts, step) {
-    const memberIndex = facts.roles[0].member;
+  member(name, rows, event) {
+    const memberIndex = rows.roles[0].member;
     const { id } = this.sandbox.members[memberIndex];
-    return { ...super.member(name, facts, step), id };
+    return { ...super.member(name, rows, event), id };
   }
 
   /**
    * Returns a log entry's label. Labels are looked up by term and index, which are no longer unique after a restore or
    * a start with a wiped disk. In that case, requests get a generic label rather than one that may be wrong.
    * @override
-   * @param {EntryFact} entry
+   * @param {EntryRow} entry
    */
   label(entry) {
     return this.sandbox.reusesIndexes && entry.type === "request" ? "entry" : super.label(entry);

@@ -8,7 +8,7 @@
 //
 // READ NEXT  SimulatorWorker.js
 
-import { ChapterFacts } from "ChapterFacts.js";
+import { ChapterRows } from "ChapterRows.js";
 import { required } from "Elements.js";
 import { MachineAnimation } from "MachineAnimation.js";
 import { WasmTrap } from "Player.js";
@@ -112,6 +112,6 @@ export class Simulator {
     /** @type {SandboxData} */
     const data = JSON.parse(await this.askAt(run, time, lookahead, "animation"));
     const [, chapter] = data.replay;
-    return new MachineAnimation(new ChapterFacts(chapter), data);
+    return new MachineAnimation(new ChapterRows(chapter), data);
   }
 }

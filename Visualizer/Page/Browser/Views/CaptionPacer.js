@@ -7,13 +7,13 @@
 //
 // READ NEXT  FastForward.js
 
-import { countBefore } from "ChapterFacts.js";
+import { countBefore } from "ChapterRows.js";
 import { byID } from "Elements.js";
 import { microsecondsPerMillisecond } from "Numbers.js";
 import { showCaption } from "Ring.js";
 
 /** @import { ClusterAnimation, Headline } from "ClusterAnimation.js" */
-/** @import { BriefStep, HeadlineFact } from "Types/ReplayData.js" */
+/** @import { BriefEvent, HeadlineRow } from "Types/ReplayData.js" */
 /** @import { Scene } from "Types/Scene.js" */
 
 /** The reading time allows a moment to notice the new caption, and then assumes 300 words per minute. */
@@ -52,7 +52,7 @@ export class CaptionPacer {
   }
 
   /**
-   * Returns the step whose caption is due at `time`, if there's one yet.
+   * Returns the event whose caption is due at `time`, if there's one yet.
    * @param {number} time
    * @returns {Headline | undefined}
    */
@@ -71,7 +71,8 @@ export class CaptionPacer {
     this.secondsLeft -= seconds;
     if (!next) return Infinity;
 
-    // Once the reading time is over, we still stop at the next caption. One frame of fast playback could otherwise jump over it.
+    // Once the reading time is over, we still stop at the next caption. One frame of fast playback could otherwise jump
+    // over it.
     if (this.secondsLeft <= 0) return next.time;
 
     // Cover the same fraction of the way to the next caption, so playback slows evenly instead of stopping there.
@@ -107,21 +108,21 @@ export class CaptionPacer {
 /**
  * Returns whether a member times out again while it's already campaigning. Without a quorum, it does that forever, and
  * the user has read the same caption before.
- * @param {BriefStep & HeadlineFact} headline
+ * @param {BriefEvent & HeadlineRow} headline
  * @param {ClusterAnimation} animation
  */
-function isRetry({ event, startStep: step, member }, { chapter }) {
-  if (event !== "timeout-fired") return false;
-  const [{ role }] = chapter.at(step, "roles", member);
+function isRetry({ kind, startEvent: event, member }, { chapter }) {
+  if (kind !== "timeout-fired") return false;
+  const [{ role }] = chapter.at(event, "roles", member);
   return role === "pre-candidate" || role === "candidate";
 }
 
 /**
  * Returns whether an event only echoes another one, as when a follower commits what its leader has already committed.
- * @param {BriefStep & HeadlineFact} headline
+ * @param {BriefEvent & HeadlineRow} headline
  * @param {ClusterAnimation} animation
  */
-function isRedundant({ event, grantsVote, startStep: step, member }, { chapter }) {
-  if (event === "leader-known" || event === "entries-appended" || grantsVote) return true;
-  return event === "commit-advanced" && chapter.at(step, "roles", member)[0].role !== "leader";
+function isRedundant({ kind, grantsVote, startEvent: event, member }, { chapter }) {
+  if (kind === "leader-known" || kind === "entries-appended" || grantsVote) return true;
+  return kind === "commit-advanced" && chapter.at(event, "roles", member)[0].role !== "leader";
 }

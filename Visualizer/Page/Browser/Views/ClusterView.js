@@ -108,7 +108,7 @@ export class ClusterView {
       this.act(`${verb} ${link.join(" ")}`);
     } else {
       this.menu.open(selection, node);
-      this.player.codePane.pick(selection.packet?.message?.startStep);
+      this.player.codePane.pick(selection.packet?.message?.startEvent);
     }
   }
 

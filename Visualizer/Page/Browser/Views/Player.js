@@ -163,7 +163,7 @@ export class Player {
    */
   showCode(animation, time, details) {
     const { code } = animation.replay[0].recordings[0];
-    this.codePane.follow({ code, chapter: animation.chapter, last: animation.stepAt(time), ...details });
+    this.codePane.follow({ code, chapter: animation.chapter, last: animation.eventAt(time), ...details });
   }
 
   /**
@@ -172,8 +172,8 @@ export class Player {
    * @param {number} time
    */
   showDetails(animation, time) {
-    const currentStep = animation.stepAt(time);
-    const majorStep = animation.chapter.steps.findLast((step) => step.number <= currentStep && step.isMajor);
+    const currentEvent = animation.eventAt(time);
+    const majorEvent = animation.chapter.events.findLast((event) => event.number <= currentEvent && event.isMajor);
 
     const iframe = element("iframe", { srcdoc: replayHTML(animation.replay), title: "The replay of this run" });
     iframe.addEventListener("load", () => {
@@ -183,7 +183,7 @@ export class Player {
       required(replayWindow.document.getElementById("view")).style.display = "none";
       const theme = document.documentElement.dataset.theme ?? "";
       replayWindow.viewer.change({ view: "details", theme, showsCode: this.codePane.isOpen });
-      replayWindow.viewer.go(majorStep?.number ?? currentStep);
+      replayWindow.viewer.go(majorEvent?.number ?? currentEvent);
     });
     this.detailsDialog.append(iframe);
     this.detailsDialog.showModal();

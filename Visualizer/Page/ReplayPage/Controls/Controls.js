@@ -10,7 +10,7 @@ import { connectKeyboard } from "Keyboard.js";
 import { clamp } from "Numbers.js";
 import { currentRequest, noPinnedRequest } from "RequestView.js";
 
-/** @import { Direction } from "StepReader.js" */
+/** @import { Direction } from "EventReader.js" */
 /** @import { Viewer } from "Viewer.js" */
 
 const messageKinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
@@ -39,7 +39,7 @@ function connectNavigation(viewer) {
   onClick("first", () => viewer.go(0));
   onClick("back", ({ shiftKey }) => takeStep(viewer, -1, shiftKey));
   onClick("step", ({ shiftKey }) => takeStep(viewer, 1, shiftKey));
-  onClick("last", () => viewer.go(viewer.pane.reader.lastStep));
+  onClick("last", () => viewer.go(viewer.pane.reader.lastEvent));
   onClick("play", () => viewer.play(!viewer.isPlaying));
   onClick("difference", () => viewer.go(required(viewer.contents.firstDifference)));
   for (const category of jumpCategories) {
@@ -60,8 +60,8 @@ function connectNavigation(viewer) {
  * @param {boolean} includesHidden Whether to stop even at an event that the settings filter out.
  */
 function takeStep(viewer, direction, includesHidden) {
-  if (includesHidden) viewer.go(viewer.step + direction);
-  else viewer.go(viewer.pane.filter.nextVisibleStep(viewer.step, direction)?.number ?? viewer.step);
+  if (includesHidden) viewer.go(viewer.event + direction);
+  else viewer.go(viewer.pane.filter.nextVisibleEvent(viewer.event, direction)?.number ?? viewer.event);
 }
 
 /**
@@ -72,7 +72,7 @@ function takeStep(viewer, direction, includesHidden) {
 function jumpToCategory(viewer, category, direction) {
   const isFound = viewer.seek(
     direction,
-    (step) => step.category === category && viewer.pane.filter.showsMember(step.member),
+    (event) => event.category === category && viewer.pane.filter.showsMember(event.member),
   );
   if (!isFound) viewer.showNotice(`These traces have no ${direction < 0 ? "earlier" : "later"} ${category}.`);
 }
@@ -95,23 +95,23 @@ function connectSettings(viewer) {
 }
 
 /**
- * Returns the key that the current step or request is about, or "".
+ * Returns the key that the current event or request is about, or "".
  * @param {Viewer} viewer
  */
 function currentKey({ pane }) {
-  if (!pane.hasDrawnStep) return "";
-  return pane.currentStep.key || currentRequest(pane)?.key || "";
+  if (!pane.hasDrawnEvent) return "";
+  return pane.currentEvent.key || currentRequest(pane)?.key || "";
 }
 
 /** @param {Viewer} viewer */
-function updateNavigation({ pane, contents, step, isPlaying, notice }) {
+function updateNavigation({ pane, contents, event, isPlaying, notice }) {
   const chapterMenu = asInstance(byID("chapter"), HTMLSelectElement);
   const options = pane.recording.chapterTimes.map((time, index) =>
     element("option", {}, `Chapter ${index + 1}: from ${pane.formatTime(time)}`)
   );
   fill(chapterMenu, options);
   chapterMenu.hidden = options.length < 2;
-  chapterMenu.selectedIndex = Math.floor(step / contents.chapterLength);
+  chapterMenu.selectedIndex = Math.floor(event / contents.chapterLength);
 
   byID("play").textContent = isPlaying ? "Pause" : "Play";
   byID("notice").textContent = notice;

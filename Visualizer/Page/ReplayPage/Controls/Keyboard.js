@@ -90,7 +90,7 @@ function isHandledByBrowser({ ctrlKey, metaKey, altKey, key, target }) {
 /** @param {Viewer} viewer */
 function goToCause(viewer) {
   const { pane } = viewer;
-  if (pane.hasDrawnStep && pane.captionStep.cause >= 0) viewer.go(pane.captionStep.cause);
+  if (pane.hasDrawnEvent && pane.captionEvent.cause >= 0) viewer.go(pane.captionEvent.cause);
 }
 
 /**

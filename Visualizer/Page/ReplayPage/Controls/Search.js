@@ -8,22 +8,22 @@
 import { asInstance, byID } from "Elements.js";
 import { noPinnedRequest } from "RequestView.js";
 
-/** @import { ChapterFacts } from "ChapterFacts.js" */
-/** @import { Direction, StepPredicate } from "StepReader.js" */
-/** @import { Step } from "Types/ReplayData.js" */
+/** @import { ChapterRows } from "ChapterRows.js" */
+/** @import { Direction, EventPredicate } from "EventReader.js" */
+/** @import { ReplayEvent } from "Types/ReplayData.js" */
 /** @import { Viewer } from "Viewer.js" */
 
 /**
- * How each kind of search in the menu tests a step.
- * @type {Record<string, (query: string, step: Step, chapter: ChapterFacts) => boolean>}
+ * How each kind of search in the menu tests an event.
+ * @type {Record<string, (query: string, event: ReplayEvent, chapter: ChapterRows) => boolean>}
  */
 const matchers = {
-  text: (query, step) => step.text.toLowerCase().includes(query.toLowerCase()),
-  key: (query, step) => step.key.startsWith(query),
-  term: (query, step) => step.term > 0 && step.term === Number(query),
+  text: (query, event) => event.text.toLowerCase().includes(query.toLowerCase()),
+  key: (query, event) => event.key.startsWith(query),
+  term: (query, event) => event.term > 0 && event.term === Number(query),
   // A request is identified by the sequence number of the event in which it arrived.
-  request: (query, step, chapter) =>
-    step.sequence === Number(query) && chapter.tables.requests.some(({ startStep }) => startStep === step.number),
+  request: (query, event, chapter) =>
+    event.sequence === Number(query) && chapter.tables.requests.some(({ startEvent }) => startEvent === event.number),
 };
 
 /** @param {Viewer} viewer */
@@ -44,10 +44,10 @@ export function connectSearch(viewer) {
  */
 function search(viewer, kind, query, direction) {
   const { pane, settings } = viewer;
-  /** @type {StepPredicate} */
-  const matches = (step, chapter) => matchers[kind](query, step, chapter);
-  const wrapAroundStart = direction > 0 ? -1 : pane.reader.lastStep + 1;
-  const match = pane.reader.find(viewer.step, direction, matches) ??
+  /** @type {EventPredicate} */
+  const matches = (event, chapter) => matchers[kind](query, event, chapter);
+  const wrapAroundStart = direction > 0 ? -1 : pane.reader.lastEvent + 1;
+  const match = pane.reader.find(viewer.event, direction, matches) ??
     pane.reader.find(wrapAroundStart, direction, matches);
   if (!match) return viewer.showNotice(`No event matches the ${kind} “${query}”.`);
 

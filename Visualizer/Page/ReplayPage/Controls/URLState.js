@@ -1,4 +1,4 @@
-// URLState.js: keeps a replay's current step and settings in the URL fragment.
+// URLState.js: keeps a replay's current event and settings in the URL fragment.
 //
 //     run.html#event=212&key="color"&hiddenMembers=["n3"]
 //
@@ -34,12 +34,12 @@ function readURL(viewer) {
   if (!viewer.panes[viewer.settings.side]) viewer.settings.side = 0;
 
   // By default, a comparison of two recordings opens at their first difference.
-  const defaultStep = viewer.contents.firstDifference ?? 0;
-  const event = parseField(fields.get("event"), defaultStep + 1);
+  const defaultEvent = viewer.contents.firstDifference ?? 0;
+  const number = parseField(fields.get("event"), defaultEvent + 1);
 
-  // Set the step first, or `go` would stop at any unanswered question on the way.
-  viewer.step = clamp(event - 1, 0, viewer.pane.reader.lastStep);
-  viewer.go(viewer.step);
+  // Set the event first, or `go` would stop at any unanswered question on the way.
+  viewer.event = clamp(number - 1, 0, viewer.pane.reader.lastEvent);
+  viewer.go(viewer.event);
 }
 
 /**
@@ -66,7 +66,7 @@ function writeURL(viewer) {
   // Browsers limit how often a page can change its URL.
   if (viewer.isPlaying) return;
 
-  const fields = new URLSearchParams({ event: `${viewer.step + 1}` });
+  const fields = new URLSearchParams({ event: `${viewer.event + 1}` });
   for (const name of settingNames) {
     const text = JSON.stringify(viewer.settings[name]);
     if (text !== JSON.stringify(defaults[name])) fields.set(name, text);

@@ -1,24 +1,24 @@
-// Viewer.js: the state of a replay page: the current step, the user's settings, and playback.
+// Viewer.js: the state of a replay page: the current event, the user's settings, and playback.
 //
-// A step is one trace event. Every control changes this state and then calls `draw`, which redraws all views from it.
-// The same state always gives the same page, so a URL can describe it (URLState.js).
+// Every control changes this state and then calls `draw`, which redraws all views from it. The same state always gives
+// the same page, so a URL can describe it (URLState.js).
 //
 // A replay can compare two recordings side by side, each in its own pane. The controls step through the active pane,
 // and the other one shows the same point in time.
 //
 // A replay can also be a quiz. It then stops before votes and commits, and asks the user to predict them.
 //
-// READ NEXT  StepReader.js
+// READ NEXT  EventReader.js
 
 import { required } from "Elements.js";
 import { FrameLoop } from "FrameLoop.js";
 import { HistoryPane } from "HistoryPane.js";
 import { clamp } from "Numbers.js";
 import { noPinnedRequest } from "RequestView.js";
-import { StepReader } from "StepReader.js";
+import { EventReader } from "EventReader.js";
 
-/** @import { Direction, StepPredicate } from "StepReader.js" */
-/** @import { Contents, EncodedChapter, QuestionFact, StepNumber } from "Types/ReplayData.js" */
+/** @import { Direction, EventPredicate } from "EventReader.js" */
+/** @import { Contents, EncodedChapter, QuestionRow, EventNumber } from "Types/ReplayData.js" */
 
 /** @typedef {typeof defaults} Settings */
 /** @typedef {{ isRight: boolean, explanation: string }} Verdict */
@@ -39,7 +39,7 @@ export const defaults = {
   zoom: 0,
   /** The key to follow, or "" for all keys. */
   key: "",
-  /** The first step of the request to keep showing. */
+  /** The first event of the request to keep showing. */
   request: noPinnedRequest,
   /** The index of the member whose keys are shown, or -1 to choose automatically. */
   store: -1,
@@ -56,21 +56,21 @@ export class Viewer {
   settings = { ...defaults };
   /** @type {HistoryPane[]} One for each recording. */
   panes = [];
-  /** The current step in the active pane. */
-  step = 0;
+  /** The current event in the active pane. */
+  event = 0;
   /** A message for the user, shown until the next move. */
   notice = "";
 
   isPlaying = false;
   /** The playback speed, as a multiple of the normal one. */
   speed = 1;
-  /** How far playback has moved toward the next step that it will show, from 0 to 1. */
+  /** How far playback has moved toward the next event that it will show, from 0 to 1. */
   progress = 0;
   #frames = new FrameLoop();
 
   /** Whether the user is being asked for predictions. */
   isQuiz;
-  /** @type {Map<StepNumber, boolean>} Whether each prediction was right, by its question's step. */
+  /** @type {Map<EventNumber, boolean>} Whether each prediction was right, by its question's event. */
   answers = new Map();
   /** @type {Verdict | null} Feedback on the latest prediction, shown until the next move. */
   verdict = null;
@@ -91,7 +91,7 @@ export class Viewer {
     for (const [side, recording] of contents.recordings.entries()) {
       const firstChapter = chapterCount;
       chapterCount += recording.chapterTimes.length;
-      const reader = new StepReader(recording, contents.chapterLength, (index) => readChapter(firstChapter + index));
+      const reader = new EventReader(recording, contents.chapterLength, (index) => readChapter(firstChapter + index));
       this.panes.push(new HistoryPane(this, side, reader));
     }
   }
@@ -136,7 +136,7 @@ export class Viewer {
     document.body.classList.toggle("overview", this.showsOverview);
 
     if (!this.showsOverview) {
-      for (const pane of this.panes) pane.draw(this.#stepIn(pane));
+      for (const pane of this.panes) pane.draw(this.#eventIn(pane));
     }
     this.onDraw.forEach((listener) => listener());
   }
@@ -144,12 +144,12 @@ export class Viewer {
   // MARK: - Navigation
 
   /**
-   * Moves to a step, or to the first unanswered question on the way there.
-   * @param {StepNumber} step
+   * Moves to an event, or to the first unanswered question on the way there.
+   * @param {EventNumber} event
    */
-  go(step) {
-    const target = clamp(step, 0, this.pane.reader.lastStep);
-    this.step = this.#firstOpenQuestion(this.step, target - 1)?.startStep ?? target;
+  go(event) {
+    const target = clamp(event, 0, this.pane.reader.lastEvent);
+    this.event = this.#firstOpenQuestion(this.event, target - 1)?.startEvent ?? target;
     this.progress = 0;
     this.verdict = null;
     this.notice = "";
@@ -159,76 +159,76 @@ export class Viewer {
   }
 
   /**
-   * Moves to the next or previous matching step. Returns whether there is one.
+   * Moves to the next or previous matching event. Returns whether there is one.
    * @param {Direction} direction
-   * @param {StepPredicate} matches
+   * @param {EventPredicate} matches
    */
   seek(direction, matches) {
-    const match = this.pane.reader.find(this.step, direction, matches);
+    const match = this.pane.reader.find(this.event, direction, matches);
     if (match) this.go(match.number);
     return Boolean(match);
   }
 
   /**
-   * Makes a pane the active one, at the step it's already showing.
+   * Makes a pane the active one, at the event it's already showing.
    * @param {number} side
    */
   activatePane(side) {
-    this.step = this.#stepIn(this.panes[side]);
+    this.event = this.#eventIn(this.panes[side]);
     this.change({ side, request: noPinnedRequest });
   }
 
   /**
-   * Returns the step that a pane should show.
+   * Returns the event that a pane should show.
    * @param {HistoryPane} pane
    */
-  #stepIn(pane) {
+  #eventIn(pane) {
     const { firstDifference = -1 } = this.contents;
-    const hasDiverged = firstDifference >= 0 && this.step > firstDifference;
-    if (pane === this.pane || !hasDiverged) return Math.min(this.step, pane.reader.lastStep);
+    const hasDiverged = firstDifference >= 0 && this.event > firstDifference;
+    if (pane === this.pane || !hasDiverged) return Math.min(this.event, pane.reader.lastEvent);
 
-    // Once the recordings diverge, their step numbers no longer correspond, so we match them up by time.
-    const { time } = required(this.pane.reader.stepAt(this.step));
-    return Math.min(pane.reader.lastStep, Math.max(firstDifference, pane.reader.lastStepAt(time)));
+    // Once the recordings diverge, their event numbers no longer correspond, so we match them up by time.
+    const { time } = required(this.pane.reader.eventAt(this.event));
+    return Math.min(pane.reader.lastEvent, Math.max(firstDifference, pane.reader.lastEventAt(time)));
   }
 
   // MARK: - Predictions
 
-  /** The unanswered question at the current step, if any. */
+  /** The unanswered question at the current event, if any. */
   get question() {
-    return this.#firstOpenQuestion(this.step, this.step);
+    return this.#firstOpenQuestion(this.event, this.event);
   }
 
   /**
-   * Returns the earliest unanswered question from step `first` through `last`.
-   * @param {StepNumber} first
-   * @param {StepNumber} last
-   * @returns {QuestionFact | undefined}
+   * Returns the earliest unanswered question from event `first` through `last`.
+   * @param {EventNumber} first
+   * @param {EventNumber} last
+   * @returns {QuestionRow | undefined}
    */
   #firstOpenQuestion(first, last) {
     if (!this.isQuiz || this.pane.reader.isEmpty) return undefined;
-    let step = first;
-    while (step <= last) {
-      const chapter = this.pane.reader.chapterAt(step);
-      const open = chapter.tables.questions.filter(({ startStep }) =>
-        first <= startStep && startStep <= last && !this.answers.has(startStep)
+    let event = first;
+    while (event <= last) {
+      const chapter = this.pane.reader.chapterAt(event);
+      const open = chapter.tables.questions.filter(({ startEvent }) =>
+        first <= startEvent && startEvent <= last && !this.answers.has(startEvent)
       );
-      if (open.length > 0) return open.sort((left, right) => left.startStep - right.startStep)[0];
-      step = chapter.last + 1;
+      if (open.length > 0) return open.sort((left, right) => left.startEvent - right.startEvent)[0];
+      event = chapter.last + 1;
     }
     return undefined;
   }
 
   /**
-   * Grades the user's prediction, and moves on to the step that reveals the answer.
+   * Grades the user's prediction, and moves on to the event that reveals the answer.
    * @param {boolean} isYes
    */
   answer(isYes) {
     const { question } = this;
     if (!question) return;
     const isRight = isYes === Boolean(question.isYes);
-    this.answers.set(question.startStep, isRight);
-    this.go(question.endStep - 1);
+    this.answers.set(question.startEvent, isRight);
+    this.go(question.endEvent - 1);
     this.verdict = { isRight, explanation: question.explanation };
     this.draw();
   }
@@ -250,10 +250,10 @@ export class Viewer {
 
   /** @param {number} seconds */
   #advance(seconds) {
-    const next = this.pane.filter.nextVisibleStep(this.step, 1);
+    const next = this.pane.filter.nextVisibleEvent(this.event, 1);
     if (!next) return this.play(false);
 
-    // Until we reach the next step, only the sequence diagram moves, so there's no need to redraw the rest.
+    // Until we reach the next event, only the sequence diagram moves, so there's no need to redraw the rest.
     this.progress += (seconds * this.speed) / this.pane.secondsTo(next);
     if (this.progress >= 1) this.go(next.number);
     else this.pane.drawMembers();

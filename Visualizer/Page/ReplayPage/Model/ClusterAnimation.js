@@ -1,8 +1,8 @@
 // ClusterAnimation.js: computes what a cluster looks like at any point in time.
 //
-// A chapter's facts (ChapterFacts.js) only change at steps, that is, at trace events. But messages and election timers
-// have to move smoothly in between. An animation therefore works in milliseconds, and returns a scene for any time: the
-// members, the cut links, the packets in flight and the client's requests.
+// A chapter's rows (ChapterRows.js) only change at events. But messages and election timers have to move smoothly in
+// between. An animation therefore works in milliseconds, and returns a scene for any time: the members, the cut links,
+// the packets in flight and the client's requests.
 //
 // It also sets the playback speed. A message can be ten thousand times shorter than an election timeout, so no single
 // speed shows both. `advance` slows down until a message is easy to follow, and speeds up while there are only
@@ -12,31 +12,31 @@
 //
 // READ NEXT  Packets.js
 
-import { countBefore, untracedRanges } from "ChapterFacts.js";
+import { countBefore, untracedRanges } from "ChapterRows.js";
 import { clamp, microsecondsPerMillisecond } from "Numbers.js";
 import { callsOf, packetsOf, typicalLatency } from "Packets.js";
 
-/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import { ChapterRows } from "ChapterRows.js" */
 /** @import * as Replay from "Types/ReplayData.js" */
 /** @import { SandboxData } from "Types/SandboxData.js" */
 /** @import { Call, EntryState, Link, Packet, Scene, SceneMember } from "Types/Scene.js" */
 
 /**
- * An important step, with the caption that's shown below the ring.
- * @typedef {Replay.Step & Replay.HeadlineFact} Headline
+ * An important event, with the caption that's shown below the ring.
+ * @typedef {Replay.ReplayEvent & Replay.HeadlineRow} Headline
  */
 
 /**
- * The facts that describe members at one step.
- * @typedef {Pick<Replay.Tables, typeof memberTables[number]>} MemberFacts
+ * The rows that describe members at one event.
+ * @typedef {Pick<Replay.Tables, typeof memberTables[number]>} MemberRows
  */
 
 /**
- * The part of a member's state that stays the same between two steps.
+ * The part of a member's state that stays the same between two events.
  * @typedef {Omit<SceneMember, "timer" | "lease">} MemberState
  */
 
-/** @typedef {{ step: number, members: MemberState[] } & Pick<Scene, "cutLinks" | "progress">} StepState */
+/** @typedef {{ event: number, members: MemberState[] } & Pick<Scene, "cutLinks" | "progress">} EventState */
 
 const memberTables = /** @type {const} */ ([
   "roles",
@@ -63,15 +63,15 @@ const maxScenePackets = 200;
 const maxSceneCalls = 40;
 
 export class ClusterAnimation {
-  /** @type {ChapterFacts} */
+  /** @type {ChapterRows} */
   chapter;
   /** The members' names, by member index. */
   names;
   /** What only the simulator knows, such as the commands typed and their output. Null for other clusters. */
   sandbox;
-  /** @type {number} The time of the first step. */
+  /** @type {number} The time of the first event. */
   start;
-  /** @type {number} The time of the last step, or how far the simulation has run. */
+  /** @type {number} The time of the last event, or how far the simulation has run. */
   end;
   /** @type {number} The typical one-way network latency. */
   latency;
@@ -85,11 +85,11 @@ export class ClusterAnimation {
   headlines;
   /** The sandbox's labels for log entries, by "index@term". */
   #entryLabels;
-  /** @type {StepState | undefined} Cached because many consecutive frames show the same step. */
-  #stepState;
+  /** @type {EventState | undefined} Cached because many consecutive frames show the same event. */
+  #eventState;
 
   /**
-   * @param {ChapterFacts} chapter
+   * @param {ChapterRows} chapter
    * @param {string[]} names
    * @param {SandboxData | null} sandbox
    * @param {(animation: ClusterAnimation) => Call[]} findCalls Called once `latency` is known.
@@ -107,41 +107,41 @@ export class ClusterAnimation {
     this.packets = packetsOf(this);
     this.notablePackets = this.packets.filter((packet) => !packet.isRoutine);
     this.headlines = chapter.tables.headlines.map((headline) => ({
-      ...chapter.steps[headline.startStep - chapter.first],
+      ...chapter.events[headline.startEvent - chapter.first],
       ...headline,
     }));
   }
 
   /**
-   * Returns the step with this number, if it's in the chapter.
-   * @param {Replay.StepNumber} number
-   * @returns {Replay.Step | undefined}
+   * Returns the event with this number, if it's in the chapter.
+   * @param {Replay.EventNumber} number
+   * @returns {Replay.ReplayEvent | undefined}
    */
-  step(number) {
-    return this.chapter.steps[number - this.chapter.first];
+  event(number) {
+    return this.chapter.events[number - this.chapter.first];
   }
 
   /**
-   * Returns a step's time in milliseconds. Steps outside the chapter count as its first or last step.
-   * @param {Replay.StepNumber} number
+   * Returns an event's time in milliseconds. Events outside the chapter count as its first or last event.
+   * @param {Replay.EventNumber} number
    */
   timeOf(number) {
-    const microseconds = this.step(clamp(number, this.chapter.first, this.chapter.last))?.time ?? 0;
+    const microseconds = this.event(clamp(number, this.chapter.first, this.chapter.last))?.time ?? 0;
     return microseconds / microsecondsPerMillisecond;
   }
 
   /**
-   * Returns the number of the last step at or before `time`, or of the chapter's first step if there's none.
+   * Returns the number of the last event at or before `time`, or of the chapter's first event if there's none.
    * @param {number} time
    */
-  stepAt(time) {
-    const stepsSoFar = countBefore(this.chapter.steps, (step) => step.time / microsecondsPerMillisecond > time);
-    return this.chapter.first + Math.max(0, stepsSoFar - 1);
+  eventAt(time) {
+    const eventsSoFar = countBefore(this.chapter.events, (event) => event.time / microsecondsPerMillisecond > time);
+    return this.chapter.first + Math.max(0, eventsSoFar - 1);
   }
 
   /**
-   * Returns the latest headline at or before a step.
-   * @param {Replay.StepNumber} number
+   * Returns the latest headline at or before an event.
+   * @param {Replay.EventNumber} number
    * @returns {Headline | undefined}
    */
   headlineAt(number) {
@@ -176,14 +176,14 @@ export class ClusterAnimation {
   /**
    * Returns the cluster's state at `time`.
    * @param {number} time
-   * @param {Replay.StepNumber} step Chooses among steps that have the same time.
+   * @param {Replay.EventNumber} event Chooses among events that have the same time.
    * @returns {Scene}
    */
-  scene(time, step = this.stepAt(time)) {
-    if (this.#stepState?.step !== step) this.#stepState = this.#stateAt(step);
-    const state = this.#stepState;
+  scene(time, event = this.eventAt(time)) {
+    if (this.#eventState?.event !== event) this.#eventState = this.#stateAt(event);
+    const state = this.#eventState;
 
-    // Add what changes between steps: the packets in flight, the countdowns, and the replies received so far.
+    // Add what changes between events: the packets in flight, the countdowns, and the replies received so far.
     const packetCount = countBefore(this.packets, (packet) => packet.createdAt > time);
     const recentPackets = this.packets.slice(Math.max(0, packetCount - maxScenePackets), packetCount);
     const packets = recentPackets.filter((packet) => time < packet.end);
@@ -205,48 +205,48 @@ export class ClusterAnimation {
   }
 
   /**
-   * Computes the part of a scene that stays the same until the next step.
-   * @param {Replay.StepNumber} step
-   * @returns {StepState}
+   * Computes the part of a scene that stays the same until the next event.
+   * @param {Replay.EventNumber} event
+   * @returns {EventState}
    */
-  #stateAt(step) {
-    const allFacts = collectFacts((table) => this.chapter.at(step, table));
+  #stateAt(event) {
+    const allRows = collectRows((table) => this.chapter.at(event, table));
     const members = [];
     for (const [index, name] of this.names.entries()) {
-      const facts = collectFacts((table) => allFacts[table].filter((fact) => fact.member === index));
-      if (facts.roles.length === 0 || facts.roles[0].isRemoved) continue;
+      const rows = collectRows((table) => allRows[table].filter((row) => row.member === index));
+      if (rows.roles.length === 0 || rows.roles[0].isRemoved) continue;
 
-      facts.revisions = [...revisionsFromSnapshots(facts, allFacts.revisions), ...facts.revisions];
-      facts.revisions.sort((left, right) => left.revision - right.revision);
-      members.push(this.member(name, facts, step));
+      rows.revisions = [...revisionsFromSnapshots(rows, allRows.revisions), ...rows.revisions];
+      rows.revisions.sort((left, right) => left.revision - right.revision);
+      members.push(this.member(name, rows, event));
     }
 
     /** @type {Link[]} */
-    const cutLinks = this.chapter.at(step, "cutLinks").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
-    const progress = this.chapter.at(step, "progress").map((fact) => ({
-      ...fact,
-      leader: this.names[fact.member],
-      follower: this.names[fact.peer],
+    const cutLinks = this.chapter.at(event, "cutLinks").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
+    const progress = this.chapter.at(event, "progress").map((row) => ({
+      ...row,
+      leader: this.names[row.member],
+      follower: this.names[row.peer],
     }));
-    return { step, members, cutLinks, progress };
+    return { event, members, cutLinks, progress };
   }
 
   /**
-   * Builds one member's state from the facts about it.
+   * Builds one member's state from the rows about it.
    * @param {string} name
-   * @param {MemberFacts} facts
-   * @param {Replay.StepNumber} step
+   * @param {MemberRows} rows
+   * @param {Replay.EventNumber} event
    * @returns {MemberState}
    */
-  member(name, facts, step) {
-    const [roleFact] = facts.roles;
-    const [log] = facts.logs;
-    const { role, term } = roleFact;
-    const timer = facts.timers.at(0);
+  member(name, rows, event) {
+    const [roleRow] = rows.roles;
+    const [log] = rows.logs;
+    const { role, term } = roleRow;
+    const timer = rows.timers.at(0);
 
     // A crash loses the entries that weren't on disk yet. `durable` is -1 if the trace doesn't say which were.
     const lastSurvivingIndex = role === "down" && log.durable >= 0 ? log.durable : Infinity;
-    const entries = facts.entries.filter((entry) => entry.index <= lastSurvivingIndex && !isBootstrapEntry(entry));
+    const entries = rows.entries.filter((entry) => entry.index <= lastSurvivingIndex && !isBootstrapEntry(entry));
     entries.sort((left, right) => left.index - right.index);
 
     return {
@@ -262,18 +262,18 @@ export class ClusterAnimation {
       lastIndex: Math.min(log.last, lastSurvivingIndex),
       isPartial: !log.isComplete,
       snapshot: log.isComplete ? log.first - 1 : 0,
-      vote: this.names[facts.votes[0]?.candidate],
-      revision: facts.stores[0]?.revision,
-      keys: liveKeys(facts.revisions),
-      history: facts.revisions,
-      diskFault: facts.faults.find(({ kind }) => kind !== "cutLinks")?.kind,
-      delay: facts.delays[0]?.milliseconds,
-      isUnrecorded: !this.sandbox && facts.unrecorded.length > 0,
+      vote: this.names[rows.votes[0]?.candidate],
+      revision: rows.stores[0]?.revision,
+      keys: liveKeys(rows.revisions),
+      history: rows.revisions,
+      diskFault: rows.faults.find(({ kind }) => kind !== "cutLinks")?.kind,
+      delay: rows.delays[0]?.milliseconds,
+      isUnrecorded: !this.sandbox && rows.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
-      countdown: timer && { ...timer, pausedAt: role === "paused" ? this.timeOf(roleFact.startStep) : Infinity },
-      // Steps don't say which lease was renewed, so we can only track a lease if it's the only one.
-      leaseEnd: role === "leader" && facts.leases.length === 1
-        ? this.#leaseExpiry(facts.leases[0], roleFact, step)
+      countdown: timer && { ...timer, pausedAt: role === "paused" ? this.timeOf(roleRow.startEvent) : Infinity },
+      // Events don't say which lease was renewed, so we can only track a lease if it's the only one.
+      leaseEnd: role === "leader" && rows.leases.length === 1
+        ? this.#leaseExpiry(rows.leases[0], roleRow, event)
         : null,
     };
   }
@@ -281,7 +281,7 @@ export class ClusterAnimation {
   /**
    * Returns a log entry's label. The empty entry that starts a leader's term gets "", which is drawn as a crown. A
    * leader also appends an empty entry in place of a membership change that it rejects, and that one gets "empty".
-   * @param {Replay.EntryFact} entry
+   * @param {Replay.EntryRow} entry
    * @returns {string}
    */
   label({ term, index, type, label, beginsTerm }) {
@@ -292,22 +292,22 @@ export class ClusterAnimation {
   /**
    * Returns when a lease expires, or null if we can't tell. Only the leader tracks expiry, and its trace only reveals
    * the time if the lease was granted or renewed since its election.
-   * @param {Replay.LeaseFact} lease
-   * @param {Replay.RoleFact} leadership
-   * @param {Replay.StepNumber} currentStep
+   * @param {Replay.LeaseRow} lease
+   * @param {Replay.RoleRow} leadership
+   * @param {Replay.EventNumber} currentEvent
    */
-  #leaseExpiry(lease, leadership, currentStep) {
-    for (let number = currentStep; number >= Math.max(leadership.startStep, this.chapter.first); number--) {
-      const step = this.step(number);
-      const restartsTTL = step?.event === "lease-granted" || step?.event === "lease-renewed";
-      if (restartsTTL && step.member === leadership.member) return this.timeOf(number) + 1000 * lease.ttl;
+  #leaseExpiry(lease, leadership, currentEvent) {
+    for (let number = currentEvent; number >= Math.max(leadership.startEvent, this.chapter.first); number--) {
+      const event = this.event(number);
+      const restartsTTL = event?.kind === "lease-granted" || event?.kind === "lease-renewed";
+      if (restartsTTL && event.member === leadership.member) return this.timeOf(number) + 1000 * lease.ttl;
     }
     return null;
   }
 
   /**
    * Returns the fraction of an election timeout that remains, from 1 down to 0, or null if we don't know.
-   * @param {Replay.TimerFact & { pausedAt: number }} timer
+   * @param {Replay.TimerRow & { pausedAt: number }} timer
    * @param {number} time
    */
   #remainingTimeout(timer, time) {
@@ -315,48 +315,48 @@ export class ClusterAnimation {
     if (isUnknown) return null;
 
     // If the timer is going to fire, we use its actual duration, so that it reaches 0 at exactly that moment.
-    const duration = this.runsOut(timer) ? this.#elapsed(timer, this.timeOf(timer.endStep)) : timer.milliseconds;
+    const duration = this.runsOut(timer) ? this.#elapsed(timer, this.timeOf(timer.endEvent)) : timer.milliseconds;
     const elapsed = this.#elapsed(timer, Math.min(time, timer.pausedAt));
     return clamp(1 - elapsed / (duration || 1), 0, 1);
   }
 
   /**
    * Returns how long a timer has been running at `time`. It stands still while its member is paused.
-   * @param {Replay.TimerFact} timer
+   * @param {Replay.TimerRow} timer
    * @param {number} time
    */
   #elapsed(timer, time) {
     let timePaused = 0;
-    for (const { role, member, startStep, endStep } of this.chapter.tables.roles) {
-      if (role === "paused" && member === timer.member && startStep > timer.startStep) {
-        timePaused += Math.max(0, Math.min(time, this.timeOf(endStep)) - this.timeOf(startStep));
+    for (const { role, member, startEvent, endEvent } of this.chapter.tables.roles) {
+      if (role === "paused" && member === timer.member && startEvent > timer.startEvent) {
+        timePaused += Math.max(0, Math.min(time, this.timeOf(endEvent)) - this.timeOf(startEvent));
       }
     }
-    return time - this.timeOf(timer.startStep) - timePaused;
+    return time - this.timeOf(timer.startEvent) - timePaused;
   }
 
   /**
    * Whether an election timer ends by firing, as opposed to being reset.
-   * @param {Replay.TimerFact} timer
+   * @param {Replay.TimerRow} timer
    */
   runsOut(timer) {
-    return this.step(timer.endStep)?.event === "timeout-fired";
+    return this.event(timer.endEvent)?.kind === "timeout-fired";
   }
 }
 
 /**
  * Fills each of the `memberTables` with the rows that `select` returns for it.
- * @param {(table: keyof MemberFacts) => MemberFacts[keyof MemberFacts][number][]} select
+ * @param {(table: keyof MemberRows) => MemberRows[keyof MemberRows][number][]} select
  */
-function collectFacts(select) {
-  return /** @type {MemberFacts} */ (Object.fromEntries(memberTables.map((table) => [table, select(table)])));
+function collectRows(select) {
+  return /** @type {MemberRows} */ (Object.fromEntries(memberTables.map((table) => [table, select(table)])));
 }
 
 /**
  * Returns the revisions that a member received in snapshots. No trace event lists them, but every member applies the
  * same writes, so we can borrow the revisions with the same numbers from the others.
- * @param {MemberFacts} facts
- * @param {Replay.RevisionFact[]} allRevisions
+ * @param {MemberRows} rows
+ * @param {Replay.RevisionRow[]} allRevisions
  */
 function revisionsFromSnapshots({ stores, logs }, allRevisions) {
   const hasSnapshot = logs[0]?.first > 1;
@@ -364,13 +364,13 @@ function revisionsFromSnapshots({ stores, logs }, allRevisions) {
   const borrowed = allRevisions.filter(({ revision }) =>
     ranges.some(({ first, last }) => first <= revision && revision <= last)
   );
-  const distinct = new Map(borrowed.map((fact) => [`${fact.revision} ${fact.key}`, fact]));
+  const distinct = new Map(borrowed.map((row) => [`${row.revision} ${row.key}`, row]));
   return [...distinct.values()];
 }
 
 /**
  * Returns the latest revision of each key that hasn't been deleted, sorted by key.
- * @param {Replay.RevisionFact[]} revisions Oldest first.
+ * @param {Replay.RevisionRow[]} revisions Oldest first.
  */
 function liveKeys(revisions) {
   const latest = new Map(revisions.map((revision) => [revision.key, revision]));
@@ -380,15 +380,15 @@ function liveKeys(revisions) {
 
 /**
  * Every log starts with entries that add the founding members. They'd only be a distraction, so scenes omit them.
- * @param {Replay.EntryFact} entry
+ * @param {Replay.EntryRow} entry
  */
 function isBootstrapEntry({ term, type }) {
   return term <= 1 && type === "confChange";
 }
 
 /**
- * @param {Replay.EntryFact} entry
- * @param {Replay.LogFact} log
+ * @param {Replay.EntryRow} entry
+ * @param {Replay.LogRow} log
  * @returns {EntryState}
  */
 function entryState({ index }, { commit, durable }) {

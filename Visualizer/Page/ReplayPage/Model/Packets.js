@@ -10,11 +10,11 @@
 //
 // READ NEXT  Ring.js
 
-import { countBefore } from "ChapterFacts.js";
+import { countBefore } from "ChapterRows.js";
 import { median } from "Numbers.js";
 
 /** @import { ClusterAnimation } from "ClusterAnimation.js" */
-/** @import { MessageFact } from "Types/ReplayData.js" */
+/** @import { MessageRow } from "Types/ReplayData.js" */
 /** @import { Call, Output, Packet } from "Types/Scene.js" */
 
 /** @typedef {Pick<Packet, "kind" | "label" | "term">} Appearance */
@@ -34,10 +34,10 @@ const unknownMember = "(unknown)";
 /**
  * Returns the milliseconds that `delay` commands on the sender and the receiver add to a message.
  * @param {ClusterAnimation} animation
- * @param {MessageFact} message
+ * @param {MessageRow} message
  */
-function injectedDelay(animation, { startStep, member, receiver }) {
-  const delays = animation.chapter.at(startStep, "delays").filter((fact) => [member, receiver].includes(fact.member));
+function injectedDelay(animation, { startEvent, member, receiver }) {
+  const delays = animation.chapter.at(startEvent, "delays").filter((row) => [member, receiver].includes(row.member));
   return delays.reduce((sum, { milliseconds }) => sum + milliseconds, 0);
 }
 
@@ -48,8 +48,8 @@ function injectedDelay(animation, { startStep, member, receiver }) {
 export function typicalLatency(animation) {
   const latencies = [];
   for (const message of animation.chapter.tables.messages) {
-    if (message.arrivalStep < 0) continue;
-    const transit = animation.timeOf(message.arrivalStep) - animation.timeOf(message.departureStep);
+    if (message.arrivalEvent < 0) continue;
+    const transit = animation.timeOf(message.arrivalEvent) - animation.timeOf(message.departureEvent);
     const latency = transit - injectedDelay(animation, message);
     if (latency > 0) latencies.push(latency);
   }
@@ -66,17 +66,17 @@ export function callsOf(animation) {
   if (sandbox) return sandbox.commands.filter((line) => line.member);
 
   // A trace is recorded at the member, so the client sent each request a little earlier and got the reply later.
-  return chapter.tables.requests.map(({ command, member, startStep, replyStep }) => {
+  return chapter.tables.requests.map(({ command, member, startEvent, replyEvent }) => {
     /** @type {Output[]} */
     const outputs = [];
-    const reply = animation.step(replyStep);
+    const reply = animation.event(replyEvent);
     if (reply) {
       const isError = reply.category === "error";
       const text = isError ? "Error" : "OK";
-      const time = animation.timeOf(replyStep) + latency;
+      const time = animation.timeOf(replyEvent) + latency;
       outputs.push({ time, kind: isError ? "error" : "text", text, detail: text, isError });
     }
-    return { text: command, member: names[member], time: animation.timeOf(startStep) - latency, outputs };
+    return { text: command, member: names[member], time: animation.timeOf(startEvent) - latency, outputs };
   });
 }
 
@@ -102,7 +102,7 @@ export function packetsOf(animation) {
 /**
  * Records the index that a message reports: the commit index in an append, or the index that a follower acknowledges.
  * Returns true if the message merely repeats an earlier report.
- * @param {MessageFact} message
+ * @param {MessageRow} message
  * @param {Map<string, number>} reportedIndexes The highest index so far for each sender, receiver and term.
  */
 function trackReportedIndex(message, reportedIndexes) {
@@ -131,18 +131,18 @@ function inferSnapshotTerm(animation, message) {
 /**
  * Creates a Raft message's packet, working out when it arrives or whether it's lost.
  * @param {ClusterAnimation} animation
- * @param {MessageFact} message
+ * @param {MessageRow} message
  * @param {Appearance} appearance
  */
 function messagePacket(animation, message, appearance) {
   const { names, latency, sandbox } = animation;
-  const start = animation.timeOf(message.departureStep);
+  const start = animation.timeOf(message.departureEvent);
   const delay = injectedDelay(animation, message);
-  const arrives = message.arrivalStep >= 0;
+  const arrives = message.arrivalEvent >= 0;
   const isRoutine = appearance.kind === "dot";
 
   // A paused member receives a message long after it crossed the network, so we cap the transit time.
-  let end = arrives ? animation.timeOf(message.arrivalStep) : start + latency + delay;
+  let end = arrives ? animation.timeOf(message.arrivalEvent) : start + latency + delay;
   const maxLatency = sandbox ? latency : maxLatencyFactor * latency;
   end = Math.min(end, start + maxLatency + delay);
   if (isRoutine) end = Math.max(end, start + minDotTransit);
@@ -153,7 +153,7 @@ function messagePacket(animation, message, appearance) {
   return withKey({
     from: names[message.member],
     to: names[message.receiver],
-    createdAt: animation.timeOf(message.startStep),
+    createdAt: animation.timeOf(message.startEvent),
     start,
     end,
     type: message.type,
@@ -178,7 +178,7 @@ function withKey(packet) {
 /**
  * Chooses a message's shape and label.
  * @param {ClusterAnimation} animation
- * @param {MessageFact} message
+ * @param {MessageRow} message
  * @returns {Appearance}
  */
 function appearanceOf(animation, message) {
@@ -220,7 +220,7 @@ function appearanceOf(animation, message) {
 /**
  * An append with a single entry looks like that entry does in the log, with the same label and term color.
  * @param {ClusterAnimation} animation
- * @param {MessageFact} message
+ * @param {MessageRow} message
  * @returns {Appearance}
  */
 function appendAppearance(animation, message) {
@@ -235,12 +235,12 @@ function appendAppearance(animation, message) {
 /**
  * Finds the last entry that the sender appended at `index` before it sent the message.
  * @param {ClusterAnimation} animation
- * @param {MessageFact} message
+ * @param {MessageRow} message
  * @param {number} index
  */
 function findSenderEntry(animation, message, index) {
   const { entries } = animation.chapter.tables;
-  const count = countBefore(entries, (entry) => entry.startStep > message.startStep);
+  const count = countBefore(entries, (entry) => entry.startEvent > message.startEvent);
   const recent = entries.slice(Math.max(0, count - maxEntriesSearched), count);
   return recent.findLast((entry) => entry.member === message.member && entry.index === index);
 }

@@ -1,35 +1,35 @@
 // CodePane.js: shows the server's code beside the cluster, and follows along as the user steps through a run.
 //
-// The pane lists the last few steps, and shows the function that decided one of them, with the deciding line
-// highlighted. That's normally the step in the caption. The user can pick another one from the list, or click a
+// The pane lists the last few events, and shows the function that decided one of them, with the deciding line
+// highlighted. That's normally the event in the caption. The user can pick another one from the list, or click a
 // message, and it stays until the caption changes.
 //
-// Swift has already worked out which code belongs to each step, and highlighted it (CodeFacts.swift). Replays, stories,
+// Swift has already worked out which code belongs to each event, and highlighted it (CodeRows.swift). Replays, stories,
 // the sandbox and the live page all use this pane. A button with the class `show-code` opens and closes it.
 //
 // READ NEXT  HistoryPane.js
 
 import { element, fill, set } from "Elements.js";
 
-/** @import { ChapterFacts } from "ChapterFacts.js" */
-/** @import { Code, CodeLine, CodeSite, Step, StepNumber } from "Types/ReplayData.js" */
+/** @import { ChapterRows } from "ChapterRows.js" */
+/** @import { Code, CodeLine, CodeSite, ReplayEvent, EventNumber } from "Types/ReplayData.js" */
 
 /**
  * A point in a run.
  * @typedef {object} Moment
  * @property {Code} code
- * @property {ChapterFacts} chapter
- * @property {StepNumber} last The latest step that has happened.
- * @property {Step | null} [current] The step that the caption is about. The default is the latest one in the list, and
- *   null means that the caption isn't about any.
+ * @property {ChapterRows} chapter
+ * @property {EventNumber} last The latest event that has happened.
+ * @property {ReplayEvent | null} [current] The event that the caption is about. The default is the latest one in
+ *   the list, and null means that the caption isn't about any.
  * @property {boolean} [isLive] Whether this is the present on a real cluster.
  */
 
 const scrollingKeys = ["ArrowUp", "ArrowDown", "PageUp", "PageDown", "Home", "End"];
-const maxListedSteps = 12;
-/** How far back we look for steps to list. An idle cluster has little but heartbeats. */
-const maxSearchedSteps = 3000;
-/** Every write and election ends with these, so listing them would bury the step that the user came for. */
+const maxListedEvents = 12;
+/** How far back we look for events to list. An idle cluster has little but heartbeats. */
+const maxSearchedEvents = 3000;
+/** Every write and election ends with these, so listing them would bury the event that the user came for. */
 const unlistedSites = ["learnsCommitFromAppend", "learnsCommitFromHeartbeat"];
 
 export class CodePane {
@@ -41,18 +41,18 @@ export class CodePane {
 
   /** @type {Moment | null} */
   #moment = null;
-  /** @type {{ steps: Step[], code: Code } | null} The steps in the list, and their code. */
+  /** @type {{ events: ReplayEvent[], code: Code } | null} The events in the list, and their code. */
   #listed = null;
-  /** @type {Step | undefined} The step that the run is at. */
+  /** @type {ReplayEvent | undefined} The event that the run is at. */
   #current;
-  /** @type {Step | undefined} The step that the user has picked instead. */
+  /** @type {ReplayEvent | undefined} The event that the user has picked instead. */
   #picked;
   /** Identifies what the listing shows, so that redrawing it doesn't lose the user's scroll position. */
   #shownKey = "";
 
   /** Called when the user opens or closes the pane. */
   onToggle = () => {};
-  /** Called when the user picks a step, which they'll want time to read. */
+  /** Called when the user picks an event, which they'll want time to read. */
   onPick = () => {};
 
   constructor() {
@@ -64,7 +64,7 @@ export class CodePane {
 
     for (const button of [...toggleButtons(), close]) button.addEventListener("click", () => this.#toggle());
     this.#pane.addEventListener("keydown", (event) => this.#handleKey(event));
-    new ResizeObserver(() => this.#scrollToShownStep()).observe(this.#pane);
+    new ResizeObserver(() => this.#scrollToShownEvent()).observe(this.#pane);
     this.isOpen = false;
   }
 
@@ -92,12 +92,12 @@ export class CodePane {
 
   /** @param {KeyboardEvent} event */
   #handleKey(event) {
-    // The page would use some of these keys to move to another step.
+    // The page would use some of these keys to move to another event.
     if (event.key === "Escape" || scrollingKeys.includes(event.key)) event.stopPropagation();
     if (event.key === "Escape") this.#toggle();
   }
 
-  #scrollToShownStep() {
+  #scrollToShownEvent() {
     scrollIntoView(this.#list, this.#list.querySelector('[aria-current="true"]'));
     scrollIntoView(this.#listing, this.#listing.querySelector("mark"));
   }
@@ -114,19 +114,19 @@ export class CodePane {
     if (!this.isOpen || (isUnchanged && this.#shownKey)) return;
 
     // The playground thins out older events. That mustn't take away the code while the user is reading it.
-    const steps = recentSteps(moment);
-    const hasNews = (steps.at(-1)?.time ?? 0) > (this.#listed?.steps.at(-1)?.time ?? -1);
+    const events = recentEvents(moment);
+    const hasNews = (events.at(-1)?.time ?? 0) > (this.#listed?.events.at(-1)?.time ?? -1);
     if (moment.isLive && this.#shownKey && !hasNews) return;
 
-    this.#listed = { steps, code: moment.code };
-    const current = moment.current === undefined ? steps.at(-1) : moment.current ?? undefined;
+    this.#listed = { events, code: moment.code };
+    const current = moment.current === undefined ? events.at(-1) : moment.current ?? undefined;
     if (keyOf(current) !== keyOf(this.#current)) this.#picked = undefined;
     this.#current = current;
     this.#draw();
   }
 
   /**
-   * Shows a sentence instead of any steps or code.
+   * Shows a sentence instead of any events or code.
    * @param {string} text
    */
   showNotice(text) {
@@ -140,19 +140,19 @@ export class CodePane {
   }
 
   /**
-   * Shows the code behind a step, if the pane is open.
-   * @param {StepNumber | undefined} number
+   * Shows the code behind an event, if the pane is open.
+   * @param {EventNumber | undefined} number
    */
   pick(number) {
     if (!this.isOpen || !this.#moment || number === undefined) return;
     const { chapter, code } = this.#moment;
-    this.#listed = { steps: recentSteps(this.#moment), code };
-    this.#pickStep(chapter.steps[number - chapter.first]);
+    this.#listed = { events: recentEvents(this.#moment), code };
+    this.#pickEvent(chapter.events[number - chapter.first]);
   }
 
-  /** @param {Step | undefined} step */
-  #pickStep(step) {
-    this.#picked = step;
+  /** @param {ReplayEvent | undefined} event */
+  #pickEvent(event) {
+    this.#picked = event;
     this.#draw();
     this.onPick();
   }
@@ -161,15 +161,15 @@ export class CodePane {
     if (!this.#listed) return;
     const { code } = this.#listed;
     const shown = this.#picked ?? this.#current;
-    const steps = this.#listed.steps.filter((step) => keyOf(step) !== keyOf(shown));
-    if (shown) steps.push(shown);
-    steps.sort((left, right) => left.time - right.time || left.number - right.number);
+    const events = this.#listed.events.filter((event) => keyOf(event) !== keyOf(shown));
+    if (shown) events.push(shown);
+    events.sort((left, right) => left.time - right.time || left.number - right.number);
 
-    fill(this.#list, steps.map((step) => this.#listItem(step, siteOf(step, code), step === shown)));
+    fill(this.#list, events.map((event) => this.#listItem(event, siteOf(event, code), event === shown)));
     scrollIntoView(this.#list, this.#list.querySelector('[aria-current="true"]'));
 
     const site = shown && siteOf(shown, code);
-    const key = site?.name ?? notice(shown, steps, code);
+    const key = site?.name ?? notice(shown, events, code);
     if (key === this.#shownKey) return;
     this.#shownKey = key;
     fill(this.#version);
@@ -179,19 +179,19 @@ export class CodePane {
   }
 
   /**
-   * @param {Step} step
+   * @param {ReplayEvent} event
    * @param {CodeSite | undefined} site
    * @param {boolean} isShown
    */
-  #listItem(step, site, isShown) {
+  #listItem(event, site, isShown) {
     const attributes = {
       "aria-current": isShown,
-      "data-name": keyOf(step),
-      title: step.text,
-      onclick: () => this.#pickStep(step),
+      "data-name": keyOf(event),
+      title: event.text,
+      onclick: () => this.#pickEvent(event),
     };
     const name = site ? `${site.isWaiting ? "waiting in " : ""}${site.functionName.split(".")[1]}` : "";
-    return element("li", {}, element("button", attributes, element("span", {}, step.text), element("code", {}, name)));
+    return element("li", {}, element("button", attributes, element("span", {}, event.text), element("code", {}, name)));
   }
 
   /**
@@ -210,7 +210,7 @@ export class CodePane {
     fill(this.#listing, shown.lines.map((line) => lineElement(line, line.number >= 0 && line.number === site.line)));
     fill(this.#version, site.line < 0 && "The trace doesn't single out a line. ", code.version);
     this.#listing.scrollTop = 0;
-    this.#scrollToShownStep();
+    this.#scrollToShownEvent();
   }
 }
 
@@ -219,43 +219,43 @@ function toggleButtons() {
 }
 
 /**
- * Identifies a step. Its number won't do, since the sandbox and the live page renumber their steps as they go.
- * @param {Step | undefined} step
+ * Identifies an event. Its number won't do, since the sandbox and the live page renumber their events as they go.
+ * @param {ReplayEvent | undefined} event
  */
-function keyOf(step) {
-  return step ? `${step.time} ${step.member} ${step.event} ${step.text}` : "";
+function keyOf(event) {
+  return event ? `${event.time} ${event.member} ${event.kind} ${event.text}` : "";
 }
 
 /**
- * @param {Step} step
+ * @param {ReplayEvent} event
  * @param {Code} code
  */
-function siteOf(step, code) {
-  return code.sites.find(({ name }) => name === step.site);
+function siteOf(event, code) {
+  return code.sites.find(({ name }) => name === event.site);
 }
 
 /**
- * Returns the latest steps that are worth listing, oldest first.
+ * Returns the latest events that are worth listing, oldest first.
  * @param {Pick<Moment, "code" | "chapter" | "last">} moment
  */
-function recentSteps({ code, chapter, last }) {
+function recentEvents({ code, chapter, last }) {
   const end = last - chapter.first + 1;
-  const searched = chapter.steps.slice(Math.max(0, end - maxSearchedSteps), end);
-  const decided = searched.filter((step) => step.site && !unlistedSites.includes(step.site));
-  const listed = decided.filter((step) => step.isMajor || siteOf(step, code)?.isWaiting);
-  return listed.slice(-maxListedSteps);
+  const searched = chapter.events.slice(Math.max(0, end - maxSearchedEvents), end);
+  const decided = searched.filter((event) => event.site && !unlistedSites.includes(event.site));
+  const listed = decided.filter((event) => event.isMajor || siteOf(event, code)?.isWaiting);
+  return listed.slice(-maxListedEvents);
 }
 
 /**
  * Says why there's no code to show.
- * @param {Step | undefined} step
- * @param {Step[]} listedSteps
+ * @param {ReplayEvent | undefined} event
+ * @param {ReplayEvent[]} listedEvents
  * @param {Code} code
  */
-function notice(step, listedSteps, code) {
+function notice(event, listedEvents, code) {
   if (code.reasonForNone) return code.reasonForNone;
-  if (listedSteps.length === 0) return "The code appears here as soon as a member decides something.";
-  if (!step) return "We have no code for this part of the story. Pick an earlier step above to see its code.";
+  if (listedEvents.length === 0) return "The code appears here as soon as a member decides something.";
+  if (!event) return "We have no code for this part of the story. Pick an earlier step above to see its code.";
   return "There's no code for this step: either the server didn't decide it, or the traces don't say where.";
 }
 

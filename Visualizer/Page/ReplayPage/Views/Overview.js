@@ -1,14 +1,14 @@
 // Overview.js: the simple view that a replay opens with: the ring of members, a caption and three buttons.
 //
-// While paused, it shows the viewer's current step, just like the detailed view. During playback it keeps its own
-// clock, so that messages move smoothly between steps, and it updates the viewer's step as it goes.
+// While paused, it shows the viewer's current event, just like the detailed view. During playback it keeps its own
+// clock, so that messages move smoothly between events, and it updates the viewer's event as it goes.
 //
 // It also draws the timeline and the code, which stay visible in the detailed view. Recordings count in microseconds,
 // while the animation and the timeline use milliseconds.
 //
 // READ NEXT  ClusterAnimation.js
 
-import { countBefore } from "ChapterFacts.js";
+import { countBefore } from "ChapterRows.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
 import { CodePane } from "CodePane.js";
 import { byID, required } from "Elements.js";
@@ -17,8 +17,8 @@ import { microsecondsPerMillisecond } from "Numbers.js";
 import { Ring, showCaption } from "Ring.js";
 import { intervalsOf, Timeline } from "Timeline.js";
 
-/** @import { ChapterFacts } from "ChapterFacts.js" */
-/** @import { Direction } from "StepReader.js" */
+/** @import { ChapterRows } from "ChapterRows.js" */
+/** @import { Direction } from "EventReader.js" */
 /** @import { Viewer } from "Viewer.js" */
 
 /** @param {Viewer} viewer */
@@ -47,7 +47,7 @@ class Overview {
   #frames = new FrameLoop();
   /** @type {number | null} The playback position in milliseconds, or null while paused. */
   #time = null;
-  /** @type {WeakMap<ChapterFacts, ClusterAnimation>} */
+  /** @type {WeakMap<ChapterRows, ClusterAnimation>} */
   #animations = new WeakMap();
 
   /** @param {Viewer} viewer */
@@ -55,7 +55,7 @@ class Overview {
     this.#viewer = viewer;
     this.#timeline = new Timeline((time) => {
       const microseconds = Math.round(time * microsecondsPerMillisecond);
-      viewer.go(viewer.pane.reader.lastStepAt(microseconds));
+      viewer.go(viewer.pane.reader.lastEventAt(microseconds));
     }, "any");
     this.#intervals = viewer.panes.map((pane) => intervalsOf(pane.recording));
 
@@ -70,25 +70,25 @@ class Overview {
     return this.#time !== null;
   }
 
-  /** Returns the animation for the chapter that contains the current step, building it on first use. */
+  /** Returns the animation for the chapter that contains the current event, building it on first use. */
   #currentAnimation() {
-    const { pane, step } = this.#viewer;
-    const chapter = pane.reader.chapterAt(step);
+    const { pane, event } = this.#viewer;
+    const chapter = pane.reader.chapterAt(event);
     const animation = this.#animations.get(chapter) ?? new ClusterAnimation(chapter, pane.recording.members);
     this.#animations.set(chapter, animation);
     return animation;
   }
 
   /**
-   * Moves to the next or previous step that has a caption, or into the adjacent chapter if this one has no more.
+   * Moves to the next or previous event that has a caption, or into the adjacent chapter if this one has no more.
    * @param {Direction} direction
    */
   jumpToHeadline(direction) {
     const animation = this.#currentAnimation();
     const { headlines, chapter } = animation;
-    const currentIndex = countBefore(headlines, (headline) => headline.number > this.#viewer.step) - 1;
+    const currentIndex = countBefore(headlines, (headline) => headline.number > this.#viewer.event) - 1;
     const target = headlines[currentIndex + direction];
-    if (target) this.#viewer.go(animation.stepAt(target.time / microsecondsPerMillisecond));
+    if (target) this.#viewer.go(animation.eventAt(target.time / microsecondsPerMillisecond));
     else this.#viewer.go(direction > 0 ? chapter.last + 1 : chapter.first - 1);
   }
 
@@ -104,11 +104,11 @@ class Overview {
   play(isPlaying) {
     // Any move stops playback (see `connectOverview`) and brings the rest of the page up to date.
     const viewer = this.#viewer;
-    const startsOver = isPlaying && viewer.step >= viewer.pane.reader.lastStep;
-    viewer.go(startsOver ? 0 : viewer.step);
+    const startsOver = isPlaying && viewer.event >= viewer.pane.reader.lastEvent;
+    viewer.go(startsOver ? 0 : viewer.event);
 
     if (isPlaying) {
-      this.#time = this.#currentAnimation().timeOf(viewer.step);
+      this.#time = this.#currentAnimation().timeOf(viewer.event);
       this.#frames.start((seconds) => this.#advance(seconds));
     }
     this.draw();
@@ -120,11 +120,11 @@ class Overview {
     const animation = this.#currentAnimation();
     this.#time = animation.advance(required(this.#time), seconds);
 
-    // `go` stops playback, so we only call it at the end of the recording. Until then, we set the step directly.
+    // `go` stops playback, so we only call it at the end of the recording. Until then, we set the event directly.
     const isPastChapter = this.#time > animation.end;
-    const step = isPastChapter ? animation.chapter.last + 1 : animation.stepAt(this.#time);
-    viewer.step = Math.min(viewer.pane.reader.lastStep, step);
-    if (isPastChapter && viewer.step === viewer.pane.reader.lastStep) return viewer.go(viewer.step);
+    const event = isPastChapter ? animation.chapter.last + 1 : animation.eventAt(this.#time);
+    viewer.event = Math.min(viewer.pane.reader.lastEvent, event);
+    if (isPastChapter && viewer.event === viewer.pane.reader.lastEvent) return viewer.go(viewer.event);
 
     this.#drawRing();
     this.#drawTimeline();
@@ -142,34 +142,34 @@ class Overview {
   }
 
   #drawCode() {
-    const { pane, step, question, settings, showsOverview } = this.#viewer;
+    const { pane, event, question, settings, showsOverview } = this.#viewer;
     this.#codePane.isOpen = settings.showsCode;
     if (!settings.showsCode) return;
     if (pane.reader.isEmpty) return this.#codePane.showNotice("No event has been recorded yet.");
     if (question) return this.#codePane.showNotice("Make your prediction first. The code would give it away.");
 
-    const current = showsOverview ? this.#currentAnimation().headlineAt(step) : pane.captionStep;
-    this.#codePane.follow({ code: pane.recording.code, chapter: pane.reader.chapterAt(step), last: step, current });
+    const current = showsOverview ? this.#currentAnimation().headlineAt(event) : pane.captionEvent;
+    this.#codePane.follow({ code: pane.recording.code, chapter: pane.reader.chapterAt(event), last: event, current });
   }
 
   #drawRing() {
     const { pane } = this.#viewer;
     const animation = this.#currentAnimation();
-    const step = this.#time === null ? this.#viewer.step : animation.stepAt(this.#time);
+    const event = this.#time === null ? this.#viewer.event : animation.eventAt(this.#time);
 
-    // The very first step only tells us about one member, so we include the other steps that have the same time.
-    const sceneStep = step === 0 ? animation.stepAt(animation.start) : step;
-    if (!pane.reader.isEmpty) this.#ring.draw(animation.scene(this.#time ?? animation.timeOf(step), sceneStep));
+    // The very first event only tells us about one member, so we include the other events that have the same time.
+    const sceneEvent = event === 0 ? animation.eventAt(animation.start) : event;
+    if (!pane.reader.isEmpty) this.#ring.draw(animation.scene(this.#time ?? animation.timeOf(event), sceneEvent));
 
     const placeholder = pane.reader.isEmpty ? "No event has been recorded yet." : "The recording begins here.";
-    showCaption(byID("event-caption"), animation.headlineAt(step), placeholder);
+    showCaption(byID("event-caption"), animation.headlineAt(event), placeholder);
     byID("ring-play").textContent = this.isPlaying ? "Pause" : "Play";
   }
 
   #drawTimeline() {
-    const { pane, step, isQuiz, settings } = this.#viewer;
-    const stepTime = pane.reader.stepAt(step)?.time ?? 0;
-    const time = this.#time ?? stepTime / microsecondsPerMillisecond;
+    const { pane, event, isQuiz, settings } = this.#viewer;
+    const eventTime = pane.reader.eventAt(event)?.time ?? 0;
+    const time = this.#time ?? eventTime / microsecondsPerMillisecond;
     let intervals = this.#intervals[settings.side];
     let end = pane.recording.end / microsecondsPerMillisecond;
 

@@ -13,7 +13,7 @@
 //
 // READ NEXT  Overview.js
 
-import { countBefore } from "ChapterFacts.js";
+import { countBefore } from "ChapterRows.js";
 import { clamp } from "Numbers.js";
 import { termColorClass } from "Symbols.js";
 

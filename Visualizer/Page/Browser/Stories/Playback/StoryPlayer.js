@@ -405,8 +405,8 @@ export class StoryPlayer {
    */
   drawCode(animation) {
     const { site } = this.story.steps[this.stepIndex];
-    const last = animation.stepAt(this.time);
-    const decided = animation.chapter.steps.findLast((event) => event.number <= last && event.site === site);
+    const last = animation.eventAt(this.time);
+    const decided = animation.chapter.events.findLast((event) => event.number <= last && event.site === site);
     this.player.showCode(animation, this.time, { current: site || this.story.text ? decided : null });
   }
 

@@ -1,4 +1,4 @@
-// CaptionView.js: the caption above a replay's detailed view, which says what happened at the current step and why.
+// CaptionView.js: the caption above a replay's detailed view, which says what happened at the current event and why.
 //
 // In a replay made with `--predict`, it also asks the user what will happen next, and says whether they were right.
 //
@@ -7,27 +7,32 @@
 import { element } from "Elements.js";
 
 /** @import { HistoryPane } from "HistoryPane.js" */
-/** @import { QuestionFact } from "Types/ReplayData.js" */
+/** @import { QuestionRow } from "Types/ReplayData.js" */
 /** @import { Verdict, Viewer } from "Viewer.js" */
 
 /** @param {HistoryPane} pane */
 export function captionView(pane) {
-  const { captionStep, viewer } = pane;
+  const { captionEvent, viewer } = pane;
   return [
-    element("div", { class: `symbol ${captionStep.colorClass}`, "aria-hidden": true }, captionStep.symbol),
-    element("div", { class: "caption-body" }, element("p", { class: "event-text" }, captionStep.text), causeLine(pane)),
-    element("div", { class: "event-time" }, element("b", {}, pane.formatTime(captionStep.time)), positionText(pane)),
+    element("div", { class: `symbol ${captionEvent.colorClass}`, "aria-hidden": true }, captionEvent.symbol),
+    element(
+      "div",
+      { class: "caption-body" },
+      element("p", { class: "event-text" }, captionEvent.text),
+      causeLine(pane),
+    ),
+    element("div", { class: "event-time" }, element("b", {}, pane.formatTime(captionEvent.time)), positionText(pane)),
     pane.isActive && viewer.verdict && verdictBanner(viewer, viewer.verdict),
     pane.isActive && viewer.question && questionBanner(viewer, viewer.question),
   ];
 }
 
 /**
- * Links to the step's cause. If that's unknown, a blank line keeps the page from jumping.
+ * Links to the event's cause. If that's unknown, a blank line keeps the page from jumping.
  * @param {HistoryPane} pane
  */
 function causeLine(pane) {
-  const { cause, reasonPrefix, reason, isInferred } = pane.captionStep;
+  const { cause, reasonPrefix, reason, isInferred } = pane.captionEvent;
   if (cause < 0) return element("p", { class: "event-cause" }, "\u00a0");
   return element(
     "p",
@@ -39,20 +44,20 @@ function causeLine(pane) {
 }
 
 /**
- * Says where the step is in its recording and, when two are being compared, whether they still agree.
+ * Says where the event is in its recording and, when two are being compared, whether they still agree.
  * @param {HistoryPane} pane
  */
-function positionText({ captionStep, recording, viewer }) {
+function positionText({ captionEvent, recording, viewer }) {
   const { firstDifference } = viewer.contents;
-  const position = `event ${captionStep.number + 1} of ${recording.stepCount}`;
+  const position = `event ${captionEvent.number + 1} of ${recording.eventCount}`;
   if (firstDifference === undefined) return position;
-  if (firstDifference < 0 || captionStep.number < firstDifference) return `${position} · the same in both`;
-  return captionStep.number === firstDifference ? `${position} · the first difference` : position;
+  if (firstDifference < 0 || captionEvent.number < firstDifference) return `${position} · the same in both`;
+  return captionEvent.number === firstDifference ? `${position} · the first difference` : position;
 }
 
 /**
  * @param {Viewer} viewer
- * @param {QuestionFact} question
+ * @param {QuestionRow} question
  */
 function questionBanner(viewer, question) {
   /** @type {(label: string, onclick: () => void) => HTMLElement} */

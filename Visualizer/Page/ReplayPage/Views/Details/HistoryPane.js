@@ -1,7 +1,7 @@
 // HistoryPane.js: the detailed view of one recording.
 //
 // A pane has five views: a caption, a sequence diagram of the members, their logs, their keys, and a client request.
-// `draw` selects a step (one trace event) and redraws the views, which ask the pane for the cluster's state there.
+// `draw` selects an event and redraws the views, which ask the pane for the cluster's state there.
 //
 // A replay that compares two recordings has a pane for each. The user steps through the active pane, and the inactive
 // one follows along at the same point in time (Viewer.js).
@@ -15,18 +15,18 @@ import { logsView } from "LogsView.js";
 import { drawMembers } from "MembersView.js";
 import { clamp } from "Numbers.js";
 import { requestView } from "RequestView.js";
-import { StepFilter } from "StepFilter.js";
+import { EventFilter } from "EventFilter.js";
 import { pixelsPerTime } from "TimeAxis.js";
 
-/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import { ChapterRows } from "ChapterRows.js" */
 /** @import { Attributes } from "Elements.js" */
-/** @import { StepReader } from "StepReader.js" */
-/** @import { MemberIndex, Step, StepNumber, Tables } from "Types/ReplayData.js" */
+/** @import { EventReader } from "EventReader.js" */
+/** @import { MemberIndex, ReplayEvent, EventNumber, Tables } from "Types/ReplayData.js" */
 /** @import { Settings, Viewer } from "Viewer.js" */
 
-/** How long playback shows each step when the diagram has one line per step. */
+/** How long playback shows each event when the diagram has one line per event. */
 const secondsPerLine = 1;
-/** When the time axis is to scale, playback scrolls at a steady speed, within these limits on the time per step. */
+/** When the time axis is to scale, playback scrolls at a steady speed, within these limits on the time per event. */
 const trueTimePlayback = { pixelsPerSecond: 40, minSeconds: 0.05, maxSeconds: 5 };
 /** Times below this many microseconds are shown at full precision. */
 const preciseTimeLimit = 100_000;
@@ -41,21 +41,24 @@ export class HistoryPane {
   /** This pane's index in the viewer. */
   #index;
   #root;
-  /** @type {{ chapter: ChapterFacts, step: Step, captionStep: Step } | undefined} What `draw` last showed. */
+  /**
+   * What `draw` last showed.
+   * @type {{ chapter: ChapterRows, event: ReplayEvent, captionEvent: ReplayEvent } | undefined}
+   */
   #drawn;
 
   /**
    * Adds a pane to the page.
    * @param {Viewer} viewer
    * @param {number} index
-   * @param {StepReader} reader
+   * @param {EventReader} reader
    */
   constructor(viewer, index, reader) {
     this.viewer = viewer;
     this.settings = viewer.settings;
     this.recording = reader.recording;
     this.reader = reader;
-    this.filter = new StepFilter(reader, viewer.settings);
+    this.filter = new EventFilter(reader, viewer.settings);
     this.#index = index;
 
     const template = asInstance(byID("pane-template"), HTMLTemplateElement);
@@ -68,54 +71,54 @@ export class HistoryPane {
     return this.viewer.pane === this;
   }
 
-  // MARK: - The current step
+  // MARK: - The current event
 
-  /** Whether `draw` has shown a step yet. Code outside the views must check this before asking about the step. */
-  get hasDrawnStep() {
+  /** Whether `draw` has shown an event yet. Code outside the views must check this before asking about the event. */
+  get hasDrawnEvent() {
     return this.#drawn !== undefined;
   }
 
-  /** The step that this pane is showing. */
-  get currentStep() {
-    return required(this.#drawn).step;
+  /** The event that this pane is showing. */
+  get currentEvent() {
+    return required(this.#drawn).event;
   }
 
-  /** The chapter that contains `currentStep`. */
+  /** The chapter that contains `currentEvent`. */
   get chapter() {
     return required(this.#drawn).chapter;
   }
 
-  /** The step that the caption describes. In the inactive pane, it can be earlier than `currentStep`. */
-  get captionStep() {
-    return required(this.#drawn).captionStep;
+  /** The event that the caption describes. In the inactive pane, it can be earlier than `currentEvent`. */
+  get captionEvent() {
+    return required(this.#drawn).captionEvent;
   }
 
   /**
-   * Returns the facts in a table that hold at the current step, optionally for just one member.
+   * Returns the rows in a table that hold at the current event, optionally for just one member.
    * @template {keyof Tables} Name
    * @param {Name} table
    * @param {MemberIndex} [member]
    */
-  facts(table, member) {
-    return this.chapter.at(this.currentStep.number, table, member);
+  rows(table, member) {
+    return this.chapter.at(this.currentEvent.number, table, member);
   }
 
   /**
-   * Returns how long playback should take to reach a later step at normal speed.
-   * @param {Step} target
+   * Returns how long playback should take to reach a later event at normal speed.
+   * @param {ReplayEvent} target
    */
   secondsTo(target) {
     if (!this.settings.isTrueTime) return secondsPerLine;
     const { pixelsPerSecond, minSeconds, maxSeconds } = trueTimePlayback;
-    const pixels = (target.time - this.currentStep.time) * pixelsPerTime(this);
+    const pixels = (target.time - this.currentEvent.time) * pixelsPerTime(this);
     return clamp(pixels / pixelsPerSecond, minSeconds, maxSeconds);
   }
 
   // MARK: - Drawing
 
   /**
-   * Makes a step the current one, and redraws all views.
-   * @param {StepNumber} number
+   * Makes an event the current one, and redraws all views.
+   * @param {EventNumber} number
    */
   draw(number) {
     this.#root.classList.toggle("is-active", this.isActive);
@@ -125,8 +128,8 @@ export class HistoryPane {
       return;
     }
 
-    const step = required(this.reader.stepAt(number));
-    this.#drawn = { chapter: this.reader.chapterAt(number), step, captionStep: this.#stepToDescribe(step) };
+    const event = required(this.reader.eventAt(number));
+    this.#drawn = { chapter: this.reader.chapterAt(number), event, captionEvent: this.#eventToDescribe(event) };
 
     fill(this.section("step-caption"), captionView(this));
     fill(this.section("logs"), logsView(this));
@@ -137,20 +140,20 @@ export class HistoryPane {
   }
 
   /**
-   * Picks the step for the caption. An inactive pane that's following the other one's time usually lands on a
-   * heartbeat, so it describes the latest visible step instead.
-   * @param {Step} step
-   * @returns {Step}
+   * Picks the event for the caption. An inactive pane that's following the other one's time usually lands on a
+   * heartbeat, so it describes the latest visible event instead.
+   * @param {ReplayEvent} event
+   * @returns {ReplayEvent}
    */
-  #stepToDescribe(step) {
-    const isChosenByUser = this.isActive || step.number === this.viewer.step;
-    if (isChosenByUser) return step;
+  #eventToDescribe(event) {
+    const isChosenByUser = this.isActive || event.number === this.viewer.event;
+    if (isChosenByUser) return event;
 
-    // Search backward, starting with this step itself.
-    return this.filter.nextVisibleStep(step.number + 1, -1) ?? step;
+    // Search backward, starting with this event itself.
+    return this.filter.nextVisibleEvent(event.number + 1, -1) ?? event;
   }
 
-  /** Redraws just the sequence diagram, which is the only view that moves between steps. */
+  /** Redraws just the sequence diagram, which is the only view that moves between events. */
   drawMembers() {
     drawMembers(this, this.section("members"));
   }
@@ -169,22 +172,22 @@ export class HistoryPane {
   }
 
   /**
-   * Creates a button that moves to a step.
-   * @param {StepNumber} step
+   * Creates a button that moves to an event.
+   * @param {EventNumber} event
    * @param {string | number} label
    * @param {Attributes} attributes
    */
-  link(step, label, attributes = {}) {
-    const onclick = () => this.go(step);
-    return element("button", { class: "link", "data-name": `step ${step}`, onclick, ...attributes }, label);
+  link(event, label, attributes = {}) {
+    const onclick = () => this.go(event);
+    return element("button", { class: "link", "data-name": `step ${event}`, onclick, ...attributes }, label);
   }
 
   /**
-   * Moves to a step in this recording, activating this pane if necessary.
-   * @param {StepNumber} step
+   * Moves to an event in this recording, activating this pane if necessary.
+   * @param {EventNumber} event
    */
-  go(step) {
+  go(event) {
     if (!this.isActive) this.viewer.activatePane(this.#index);
-    this.viewer.go(step);
+    this.viewer.go(event);
   }
 }

@@ -5,13 +5,13 @@
 //
 // READ NEXT  RequestView.js
 
-import { untracedRanges } from "ChapterFacts.js";
+import { untracedRanges } from "ChapterRows.js";
 import { counted, element, heading, note } from "Elements.js";
 import { noPinnedRequest } from "RequestView.js";
 
 /** @import { Child } from "Elements.js" */
 /** @import { HistoryPane } from "HistoryPane.js" */
-/** @import { LeaseFact, MemberIndex, RevisionFact, StoreFact, WatcherFact } from "Types/ReplayData.js" */
+/** @import { LeaseRow, MemberIndex, RevisionRow, StoreRow, WatcherRow } from "Types/ReplayData.js" */
 
 /** How many keys, leases or watchers are listed. The rest are only counted. */
 const maxRows = 30;
@@ -20,7 +20,7 @@ const columnTitles = ["key", "value", "version", "lease", "revisions"];
 
 /** @param {HistoryPane} pane */
 export function keysView(pane) {
-  const stores = pane.facts("stores").filter(({ member }) => pane.filter.showsMember(member));
+  const stores = pane.rows("stores").filter(({ member }) => pane.filter.showsMember(member));
   if (stores.length === 0) return [heading("Keys"), note("No store has been recorded up to this moment.")];
   stores.sort((left, right) => left.member - right.member);
 
@@ -33,8 +33,8 @@ export function keysView(pane) {
   return [
     heading("Keys", note(subtitle), element("div", { class: "group" }, tabs)),
     element("div", { class: "rows" }, keyTable(pane, member)),
-    limitedList(pane.facts("leases", member), "lease", describeLease),
-    limitedList(pane.facts("watchers", member), "watcher", describeWatcher),
+    limitedList(pane.rows("leases", member), "lease", describeLease),
+    limitedList(pane.rows("watchers", member), "watcher", describeWatcher),
     unknownKeyCount > 0 && note(`The store started with ${counted(unknownKeyCount, "key")} that no event describes.`),
     untraced && note(`Revisions ${untraced} were not recorded on this member, so a key may have a newer value.`),
   ];
@@ -43,12 +43,12 @@ export function keysView(pane) {
 /**
  * Returns the store with the highest revision. In a tie, it prefers a member that isn't down.
  * @param {HistoryPane} pane
- * @param {StoreFact[]} stores
+ * @param {StoreRow[]} stores
  */
 function newestStore(pane, stores) {
   const highestRevision = Math.max(...stores.map(({ revision }) => revision));
   const newest = stores.filter(({ revision }) => revision === highestRevision);
-  const running = pane.facts("roles").filter(({ role }) => role !== "down").map(({ member }) => member);
+  const running = pane.rows("roles").filter(({ role }) => role !== "down").map(({ member }) => member);
   return newest.find(({ member }) => running.includes(member)) ?? newest[0];
 }
 
@@ -71,12 +71,12 @@ function memberTab({ viewer, settings, recording }, member, isShown) {
  */
 function keyTable(pane, member) {
   const followedKey = pane.settings.key;
-  const revisions = pane.facts("revisions", member).filter(({ key }) => !followedKey || key === followedKey);
+  const revisions = pane.rows("revisions", member).filter(({ key }) => !followedKey || key === followedKey);
   if (revisions.length === 0) {
     return note(followedKey ? "No revision of this key has been recorded here." : "No key has been recorded here.");
   }
 
-  revisions.sort((left, right) => right.revision - left.revision || right.startStep - left.startStep);
+  revisions.sort((left, right) => right.revision - left.revision || right.startEvent - left.startEvent);
   const histories = [...Map.groupBy(revisions, ({ key }) => key).values()];
   const header = element("tr", {}, columnTitles.map((title) => element("th", {}, title)));
   const rows = histories.slice(0, maxRows).map((history) => keyRow(pane, history));
@@ -88,10 +88,10 @@ function keyTable(pane, member) {
 
 /**
  * @param {HistoryPane} pane
- * @param {RevisionFact[]} history One key's revisions, newest first.
+ * @param {RevisionRow[]} history One key's revisions, newest first.
  */
 function keyRow(pane, history) {
-  const { key, value, version, lease, isDeletion, startStep } = history[0];
+  const { key, value, version, lease, isDeletion, startEvent } = history[0];
   const toggleFollowing = () =>
     pane.viewer.change({ key: pane.settings.key === key ? "" : key, request: noPinnedRequest });
   const keyAttributes = {
@@ -103,7 +103,7 @@ function keyRow(pane, history) {
   const revisionLinks = history.slice(0, maxRevisionsPerKey).reverse().map((write) => revisionLink(pane, write));
   return element(
     "tr",
-    { class: startStep === pane.currentStep.number ? "key is-new" : "key" },
+    { class: startEvent === pane.currentEvent.number ? "key is-new" : "key" },
     element("td", {}, element("button", keyAttributes, key)),
     element("td", { class: isDeletion ? "quiet" : "" }, isDeletion ? "(deleted)" : value),
     element("td", {}, isDeletion ? "" : version),
@@ -113,23 +113,23 @@ function keyRow(pane, history) {
 }
 
 /**
- * Links to the step that wrote a revision.
+ * Links to the event that wrote a revision.
  * @param {HistoryPane} pane
- * @param {RevisionFact} write
+ * @param {RevisionRow} write
  */
-function revisionLink(pane, { startStep, revision, value, isDeletion }) {
-  return pane.link(startStep, revision, {
+function revisionLink(pane, { startEvent, revision, value, isDeletion }) {
+  return pane.link(startEvent, revision, {
     class: `link ${isDeletion ? "deletion" : ""}`,
     title: isDeletion ? "deleted" : value,
   });
 }
 
-/** @param {LeaseFact} lease */
+/** @param {LeaseRow} lease */
 function describeLease({ lease, ttl }) {
   return [element("b", {}, `lease ${lease}`), `: TTL ${ttl} s`];
 }
 
-/** @param {WatcherFact} watcher */
+/** @param {WatcherRow} watcher */
 function describeWatcher({ name, keys, eventCount, revision, isSynced }) {
   const sent = eventCount > 0
     ? `${counted(eventCount, "change")} sent, up to revision ${revision}`

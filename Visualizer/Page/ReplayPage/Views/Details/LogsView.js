@@ -13,7 +13,7 @@ import { element, heading, note, rem, required } from "Elements.js";
 import { termColorClass } from "Symbols.js";
 
 /** @import { HistoryPane } from "HistoryPane.js" */
-/** @import { EntryFact, LogFact, MemberIndex } from "Types/ReplayData.js" */
+/** @import { EntryRow, LogRow, MemberIndex } from "Types/ReplayData.js" */
 
 const progressColumns = /** @type {const} */ (["commit", "durable", "applied"]);
 const legend = "number = term · thick = known to be committed · dashed = only in memory · " +
@@ -31,10 +31,10 @@ const lookahead = 2;
 
 /** @param {HistoryPane} pane */
 export function logsView(pane) {
-  const logs = pane.facts("logs");
+  const logs = pane.rows("logs");
   const indexes = visibleIndexes(pane, logs);
   const lastIndex = indexes[indexes.length - 1];
-  const entries = pane.facts("entries").filter(({ index }) => indexes[0] <= index && index <= lastIndex);
+  const entries = pane.rows("entries").filter(({ index }) => indexes[0] <= index && index <= lastIndex);
   const header = element(
     "tr",
     {},
@@ -58,18 +58,18 @@ function nameWidth({ recording }) {
 /**
  * Chooses as many consecutive log indexes as fit in the panel.
  * @param {HistoryPane} pane
- * @param {LogFact[]} logs
+ * @param {LogRow[]} logs
  */
 function visibleIndexes(pane, logs) {
   const availableWidth = pane.section("panels").clientWidth / rem() - reservedWidth - nameWidth(pane);
   const count = Math.max(minEntryColumns, Math.floor(availableWidth / entryWidth));
 
-  // We show the newest entries, unless the current step's member lags so far that its log would be out of view.
+  // We show the newest entries, unless the current event's member lags so far that its log would be out of view.
   const newestIndex = Math.max(
     0,
     ...logs.filter(({ member }) => pane.filter.showsMember(member)).map(({ last }) => last),
   );
-  const currentLog = required(logs.find(({ member }) => member === pane.currentStep.member));
+  const currentLog = required(logs.find(({ member }) => member === pane.currentEvent.member));
   const isLagging = currentLog.last <= newestIndex - count;
   const lastIndex = isLagging ? currentLog.last + lookahead : newestIndex;
   const firstIndex = Math.max(1, lastIndex - count + 1);
@@ -79,15 +79,15 @@ function visibleIndexes(pane, logs) {
 /**
  * @param {HistoryPane} pane
  * @param {MemberIndex} member
- * @param {LogFact | undefined} log
+ * @param {LogRow | undefined} log
  * @param {number[]} indexes
- * @param {EntryFact[]} entries All members' entries at those indexes.
+ * @param {EntryRow[]} entries All members' entries at those indexes.
  */
 function memberRow(pane, member, log, indexes, entries) {
   const name = element("th", { scope: "row" }, pane.recording.members[member]);
   if (!log) return element("tr", {}, name, element("td", { class: "quiet", colspan: indexes.length }, "no events yet"));
 
-  const conflict = pane.facts("conflicts", member).at(0);
+  const conflict = pane.rows("conflicts", member).at(0);
   const entryCells = indexes.map((index) => {
     const entry = entries.find((candidate) => candidate.member === member && candidate.index === index);
     return entry ? entryCell(pane, entry, log, conflict) : missingEntryCell(index, log);
@@ -100,15 +100,15 @@ function memberRow(pane, member, log, indexes, entries) {
 
 /**
  * @param {HistoryPane} pane
- * @param {EntryFact} entry
- * @param {LogFact} log
+ * @param {EntryRow} entry
+ * @param {LogRow} log
  * @param {{ first: number, last: number } | undefined} conflict The indexes where this log differs from the leader's.
  */
-function entryCell(pane, { index, term, command, startStep }, log, conflict) {
+function entryCell(pane, { index, term, command, startEvent }, log, conflict) {
   let status = index <= log.commit ? "committed" : "open";
   if (conflict && conflict.first <= index && index <= conflict.last) status = "conflicting";
   const isInMemory = log.durable >= 0 && index > log.durable;
-  const isNew = startStep === pane.currentStep.number;
+  const isNew = startEvent === pane.currentEvent.number;
   const classes = ["log-entry", status, termColorClass(term), isInMemory ? "in-memory" : "", isNew ? "is-new" : ""];
   return element(
     "td",
@@ -121,7 +121,7 @@ function entryCell(pane, { index, term, command, startStep }, log, conflict) {
 /**
  * A committed entry from before the start of the log was either compacted or not traced. Other cells stay blank.
  * @param {number} index
- * @param {LogFact} log
+ * @param {LogRow} log
  */
 function missingEntryCell(index, { first, commit, isComplete }) {
   if (index >= first || index > commit) return element("td", {});

@@ -19,7 +19,7 @@ import { layOutTimeAxis } from "TimeAxis.js";
 
 /** @import { HistoryPane } from "HistoryPane.js" */
 /** @import { TimeAxis } from "TimeAxis.js" */
-/** @import { MemberIndex, Role, Step } from "Types/ReplayData.js" */
+/** @import { MemberIndex, Role, ReplayEvent } from "Types/ReplayData.js" */
 
 /**
  * @typedef {object} Diagram
@@ -119,10 +119,10 @@ function layOutDiagram(pane, section) {
  * @param {MemberIndex} member
  */
 function headerTexts(pane, member) {
-  const state = pane.facts("roles", member).at(0);
-  const remarks = pane.facts("faults", member).map(({ kind }) => faultLabels[kind]);
+  const state = pane.rows("roles", member).at(0);
+  const remarks = pane.rows("faults", member).map(({ kind }) => faultLabels[kind]);
   if (pane.recording.inferredMembers.includes(member)) remarks.push("inferred");
-  else if (state && pane.facts("unrecorded", member).length > 0) remarks.push("last known");
+  else if (state && pane.rows("unrecorded", member).length > 0) remarks.push("last known");
   return {
     name: pane.recording.members[member],
     role: state?.role ?? "no events",
@@ -136,7 +136,7 @@ function headerTexts(pane, member) {
  * @param {MemberIndex} member
  */
 function columnHeader({ pane, x, columnWidth }, member) {
-  const state = pane.facts("roles", member).at(0);
+  const state = pane.rows("roles", member).at(0);
   const roleClass = state && state.term >= 0 ? state.role : "absent";
   const box = svgElement("rect", {
     class: `role ${roleClass} ${termColorClass(state?.term)}`,
@@ -148,7 +148,7 @@ function columnHeader({ pane, x, columnWidth }, member) {
   });
 
   const { name, role, term, remarks } = headerTexts(pane, member);
-  const isFaulty = pane.facts("faults", member).length > 0;
+  const isFaulty = pane.rows("faults", member).length > 0;
   /** @type {(y: number, classes: string, text: string) => Element} */
   const centered = (y, classes, text) => svgElement("text", { class: `middle ${classes}`, x: x(member), y }, text);
   return svgElement(
@@ -186,10 +186,10 @@ function roleBars({ pane, x, axis, height }) {
   const periods = chapter.during(axis.first, axis.last, "roles").filter(({ member }) =>
     pane.filter.showsMember(member)
   );
-  return periods.map(({ member, role, term, startStep, endStep }) => {
+  return periods.map(({ member, role, term, startEvent, endEvent }) => {
     const width = barWidths[role];
-    const endY = endStep > chapter.last ? axis.y(chapter.last) + cursorHeight / 2 : axis.y(endStep);
-    const top = Math.max(0, axis.y(startStep));
+    const endY = endEvent > chapter.last ? axis.y(chapter.last) + cursorHeight / 2 : axis.y(endEvent);
+    const top = Math.max(0, axis.y(startEvent));
     const bottom = Math.min(height, endY);
     const bounds = { x: x(member) - width / 2, y: top, width, height: Math.max(0, bottom - top) };
     const tooltip = svgElement("title", {}, term < 0 ? role : `${role}, term ${term}`);
@@ -203,64 +203,64 @@ function roleBars({ pane, x, axis, height }) {
  */
 function eventLines(diagram) {
   const { pane, axis, textX } = diagram;
-  const currentY = axis.y(pane.currentStep.number);
+  const currentY = axis.y(pane.currentEvent.number);
   const lastSymbolY = pane.recording.members.map(() => -Infinity);
   let lastTextY = -Infinity;
 
-  return axis.lines.map((step) => {
-    const y = axis.y(step.number);
-    const isCurrent = step === pane.currentStep;
-    // In a comparison, the inactive pane can be at a step that's not worth describing.
-    if (isCurrent && step !== pane.captionStep) return svgElement("text", { class: "current", x: textX, y }, "now");
+  return axis.lines.map((event) => {
+    const y = axis.y(event.number);
+    const isCurrent = event === pane.currentEvent;
+    // In a comparison, the inactive pane can be at an event that's not worth describing.
+    if (isCurrent && event !== pane.captionEvent) return svgElement("text", { class: "current", x: textX, y }, "now");
 
     // The current event always gets its text. Others must keep clear of it, and of the text above them.
     const hasText = isCurrent || (y - lastTextY >= minLineSpacing && Math.abs(y - currentY) >= minLineSpacing);
     if (hasText) lastTextY = y;
 
     // A message already has an arrow, so it needs no symbol.
-    const isMessage = step.messageKind !== "";
-    const isCrowded = !hasText && y - lastSymbolY[step.member] < minLineSpacing;
-    const hasSymbol = !isMessage && !isCrowded && pane.filter.showsMember(step.member);
-    if (hasSymbol) lastSymbolY[step.member] = y;
+    const isMessage = event.messageKind !== "";
+    const isCrowded = !hasText && y - lastSymbolY[event.member] < minLineSpacing;
+    const hasSymbol = !isMessage && !isCrowded && pane.filter.showsMember(event.member);
+    if (hasSymbol) lastSymbolY[event.member] = y;
 
     if (!hasText && !hasSymbol) return null;
     return svgElement(
       "g",
-      { class: `line ${step.colorClass} ${isCurrent ? "current" : ""}`, onclick: () => pane.go(step.number) },
-      hasSymbol && eventSymbol(step, diagram.x(step.member), y),
-      hasText && eventText(diagram, step, y),
-      svgElement("title", {}, step.text),
+      { class: `line ${event.colorClass} ${isCurrent ? "current" : ""}`, onclick: () => pane.go(event.number) },
+      hasSymbol && eventSymbol(event, diagram.x(event.member), y),
+      hasText && eventText(diagram, event, y),
+      svgElement("title", {}, event.text),
     );
   });
 }
 
 /**
  * Draws an event's symbol inside a circle, or just a small circle if it has no symbol of its own.
- * @param {Step} step
+ * @param {ReplayEvent} event
  * @param {number} x
  * @param {number} y
  */
-function eventSymbol(step, x, y) {
-  if (step.hasGenericSymbol) {
+function eventSymbol(event, x, y) {
+  if (event.hasGenericSymbol) {
     return svgElement("circle", { class: "event-marker", cx: x, cy: y, r: markerRadius.plain });
   }
   return [
     svgElement("circle", { class: "event-marker", cx: x, cy: y, r: markerRadius.withSymbol }),
-    svgElement("text", { class: "middle small", x, y }, step.symbol),
+    svgElement("text", { class: "middle small", x, y }, event.symbol),
   ];
 }
 
 /**
  * Draws an event's timestamp, and as much of its description as fits.
  * @param {Diagram} diagram
- * @param {Step} step
+ * @param {ReplayEvent} event
  * @param {number} y
  */
-function eventText({ pane, width, textX }, step, y) {
-  const maxLength = (width - textX) / (step === pane.currentStep ? characterWidths.bold : characterWidths.regular);
-  const text = step.text.length > maxLength ? `${step.text.slice(0, Math.max(0, maxLength - 1))}…` : step.text;
+function eventText({ pane, width, textX }, event, y) {
+  const maxLength = (width - textX) / (event === pane.currentEvent ? characterWidths.bold : characterWidths.regular);
+  const text = event.text.length > maxLength ? `${event.text.slice(0, Math.max(0, maxLength - 1))}…` : event.text;
   return [
-    svgElement("text", { class: "time", x: timestampWidth, y }, pane.formatTime(step.time)),
+    svgElement("text", { class: "time", x: timestampWidth, y }, pane.formatTime(event.time)),
     svgElement("text", { class: "event-label", x: textX, y }, text),
   ];
 }

@@ -11,9 +11,9 @@
 import { svgElement } from "Elements.js";
 
 /** @import { Diagram } from "MembersView.js" */
-/** @import { MessageFact } from "Types/ReplayData.js" */
+/** @import { MessageRow } from "Types/ReplayData.js" */
 
-/** @typedef {{ message: MessageFact, x1: number, y1: number, x2: number, y2: number }} Arrow */
+/** @typedef {{ message: MessageRow, x1: number, y1: number, x2: number, y2: number }} Arrow */
 
 /** More arrows than this would blur together and be slow to draw. */
 const maxArrows = 200;
@@ -50,13 +50,15 @@ function visibleMessages({ pane, axis }) {
   if (!key) return messages;
 
   // If the user is following a key, we only keep messages that start or end at one of the events shown.
-  const shownSteps = new Set(axis.lines.map((step) => step.number));
-  return messages.filter(({ startStep, arrivalStep }) => shownSteps.has(startStep) || shownSteps.has(arrivalStep));
+  const shownEvents = new Set(axis.lines.map((event) => event.number));
+  return messages.filter(({ startEvent, arrivalEvent }) =>
+    shownEvents.has(startEvent) || shownEvents.has(arrivalEvent)
+  );
 }
 
 /**
  * @param {Diagram} diagram
- * @param {MessageFact} message
+ * @param {MessageRow} message
  * @returns {Arrow}
  */
 function layOutArrow({ x, axis }, message) {
@@ -64,14 +66,14 @@ function layOutArrow({ x, axis }, message) {
   const receiverX = x(message.receiver);
   const direction = Math.sign(receiverX - senderX);
   const x1 = senderX + direction * columnGap;
-  const y1 = axis.y(message.departureStep);
-  if (message.arrivalStep < 0) {
+  const y1 = axis.y(message.departureEvent);
+  if (message.arrivalEvent < 0) {
     return { message, x1, y1, x2: receiverX - direction * undelivered.gap, y2: y1 + undelivered.drop };
   }
-  return { message, x1, y1, x2: receiverX - direction * columnGap, y2: axis.y(message.arrivalStep) };
+  return { message, x1, y1, x2: receiverX - direction * columnGap, y2: axis.y(message.arrivalEvent) };
 }
 
-/** @param {MessageFact} message */
+/** @param {MessageRow} message */
 function colorClass({ kind, delivery, isRejection }) {
   if (delivery === "notRecorded") return "quiet";
   return delivery !== "received" || isRejection ? "failure" : kind;
@@ -100,9 +102,9 @@ function drawArrow({ message, x1, y1, x2, y2 }) {
  * @param {Arrow} arrow
  */
 function inFlightDot({ pane, axis: { cursorY } }, { message, x1, y1, x2, y2 }) {
-  // During playback the cursor runs ahead of the current step, so we have to check both.
-  const hasLeft = message.departureStep <= pane.currentStep.number || y1 < cursorY;
-  const willArrive = message.arrivalStep > pane.currentStep.number && y2 >= cursorY;
+  // During playback the cursor runs ahead of the current event, so we have to check both.
+  const hasLeft = message.departureEvent <= pane.currentEvent.number || y1 < cursorY;
+  const willArrive = message.arrivalEvent > pane.currentEvent.number && y2 >= cursorY;
   if (!hasLeft || !willArrive) return null;
 
   // A horizontal arrow has no single crossing point, so its dot goes in the middle.

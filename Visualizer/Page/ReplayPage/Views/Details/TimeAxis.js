@@ -1,35 +1,35 @@
-// TimeAxis.js: maps steps (trace events) to vertical positions in the sequence diagram (MembersView.js).
+// TimeAxis.js: maps events to vertical positions in the sequence diagram (MembersView.js).
 //
 // Messages take microseconds while election timeouts take seconds, so no scale shows both well. The user can choose:
 //
-//     by line      Each step that passes the filters gets a line, with causes above effects. Others fall in between.
-//     true time    The distance between two steps is proportional to the time between them.
+//     by line      Each event that passes the filters gets a line, with causes above effects. Others fall in between.
+//     true time    The distance between two events is proportional to the time between them.
 //
-// Either way, the diagram scrolls to keep the current step in its lower half, except near the start of a chapter.
+// Either way, the diagram scrolls to keep the current event in its lower half, except near the start of a chapter.
 //
 // READ NEXT  LogsView.js
 
-import { countBefore } from "ChapterFacts.js";
+import { countBefore } from "ChapterRows.js";
 import { clamp } from "Numbers.js";
 
 /** @import { HistoryPane } from "HistoryPane.js" */
-/** @import { Step, StepNumber } from "Types/ReplayData.js" */
+/** @import { ReplayEvent, EventNumber } from "Types/ReplayData.js" */
 
-/** @typedef {(step: StepNumber) => number} Scale Returns a step's vertical position in pixels. */
+/** @typedef {(event: EventNumber) => number} Scale Returns an event's vertical position in pixels. */
 
 /**
  * @typedef {object} TimeAxis
  * @property {Scale} y
  * @property {number} cursorY The position of the present. During playback, it moves between two lines.
- * @property {StepNumber} first The first step that may be visible.
- * @property {StepNumber} last The last step that may be visible.
- * @property {Step[]} lines The steps in that range that get a line.
+ * @property {EventNumber} first The first event that may be visible.
+ * @property {EventNumber} last The last event that may be visible.
+ * @property {ReplayEvent[]} lines The events in that range that get a line.
  */
 
 /** The true time scale before zooming, in pixels. Each zoom level doubles it. */
-const trueTimeScale = { perMicrosecond: 0.012, perLogicalStep: 12 };
+const trueTimeScale = { perMicrosecond: 0.012, perLogicalEvent: 12 };
 const lineHeight = { normal: 23, min: 3, max: 90, zoomFactor: 1.3 };
-/** The space above the chapter's first step. */
+/** The space above the chapter's first event. */
 const topPadding = 18;
 /** How far down the diagram the cursor sits. During predictions the future is hidden, so it needs less room. */
 const cursorFractions = { normal: 0.68, predicting: 0.9 };
@@ -39,7 +39,7 @@ const cursorFractions = { normal: 0.68, predicting: 0.9 };
  * @param {HistoryPane} pane
  */
 export function pixelsPerTime({ settings, recording }) {
-  return (recording.hasTimes ? trueTimeScale.perMicrosecond : trueTimeScale.perLogicalStep) * 2 ** settings.zoom;
+  return (recording.hasTimes ? trueTimeScale.perMicrosecond : trueTimeScale.perLogicalEvent) * 2 ** settings.zoom;
 }
 
 /**
@@ -50,35 +50,35 @@ export function pixelsPerTime({ settings, recording }) {
  * @returns {TimeAxis}
  */
 export function layOutTimeAxis(pane, top, bottom) {
-  const { chapter, currentStep, viewer } = pane;
+  const { chapter, currentEvent, viewer } = pane;
 
-  // The current step always gets a line, even if the filters would hide it.
-  const visibleSteps = pane.filter.visibleSteps(chapter);
-  const earlier = visibleSteps.slice(0, countBefore(visibleSteps, (step) => step.number >= currentStep.number));
-  const later = visibleSteps.slice(countBefore(visibleSteps, (step) => step.number > currentStep.number));
-  const lines = [...earlier, currentStep, ...later];
+  // The current event always gets a line, even if the filters would hide it.
+  const visibleEvents = pane.filter.visibleEvents(chapter);
+  const earlier = visibleEvents.slice(0, countBefore(visibleEvents, (event) => event.number >= currentEvent.number));
+  const later = visibleEvents.slice(countBefore(visibleEvents, (event) => event.number > currentEvent.number));
+  const lines = [...earlier, currentEvent, ...later];
   const position = pane.settings.isTrueTime ? scaleByTime(pane) : scaleByLine(pane, lines);
 
   // During playback, the cursor is partway to the next line.
-  const next = later[0] ?? currentStep;
+  const next = later[0] ?? currentEvent;
   const progress = pane.isActive ? viewer.progress : 0;
-  const cursor = position(currentStep.number) + progress * (position(next.number) - position(currentStep.number));
+  const cursor = position(currentEvent.number) + progress * (position(next.number) - position(currentEvent.number));
 
   // Scroll the cursor to its usual spot, unless that would leave empty space above the start of the chapter.
   const cursorFraction = viewer.isQuiz ? cursorFractions.predicting : cursorFractions.normal;
   const preferredCursorY = top + (bottom - top) * cursorFraction;
   const scrollOffset = Math.min(top + topPadding - position(chapter.first), preferredCursorY - cursor);
   /** @type {Scale} */
-  const y = (step) => position(step) + scrollOffset;
+  const y = (event) => position(event) + scrollOffset;
 
-  // Find the steps in view, plus one beyond each edge.
-  const countAboveTop = countBefore(chapter.steps, (step) => y(step.number) >= top);
-  const countAboveBottom = countBefore(chapter.steps, (step) => y(step.number) > bottom);
+  // Find the events in view, plus one beyond each edge.
+  const countAboveTop = countBefore(chapter.events, (event) => y(event.number) >= top);
+  const countAboveBottom = countBefore(chapter.events, (event) => y(event.number) > bottom);
   const first = chapter.first + Math.max(0, countAboveTop - 1);
-  const last = viewer.isQuiz ? currentStep.number : Math.min(chapter.last, chapter.first + countAboveBottom);
+  const last = viewer.isQuiz ? currentEvent.number : Math.min(chapter.last, chapter.first + countAboveBottom);
   const visibleLines = lines.slice(
-    countBefore(lines, (step) => step.number >= first),
-    countBefore(lines, (step) => step.number > last),
+    countBefore(lines, (event) => event.number >= first),
+    countBefore(lines, (event) => event.number > last),
   );
   return { y, cursorY: cursor + scrollOffset, first, last, lines: visibleLines };
 }
@@ -88,24 +88,24 @@ export function layOutTimeAxis(pane, top, bottom) {
  * @returns {Scale}
  */
 function scaleByTime(pane) {
-  const { steps, first, last } = pane.chapter;
+  const { events, first, last } = pane.chapter;
   const scale = pixelsPerTime(pane);
-  return (step) => steps[clamp(step, first, last) - first].time * scale;
+  return (event) => events[clamp(event, first, last) - first].time * scale;
 }
 
 /**
- * Spaces the lines evenly, and spreads the other steps out between them.
+ * Spaces the lines evenly, and spreads the other events out between them.
  * @param {HistoryPane} pane
- * @param {Step[]} lines
+ * @param {ReplayEvent[]} lines
  * @returns {Scale}
  */
 function scaleByLine({ settings, chapter }, lines) {
   const height = clamp(lineHeight.normal * lineHeight.zoomFactor ** settings.zoom, lineHeight.min, lineHeight.max);
-  return (step) => {
-    const linesSoFar = countBefore(lines, (line) => line.number > step);
-    const stepAbove = lines[linesSoFar - 1]?.number ?? chapter.first - 1;
-    const stepBelow = lines[linesSoFar]?.number ?? chapter.last + 1;
-    const fractionToNextLine = clamp((step - stepAbove) / (stepBelow - stepAbove), 0, 1);
+  return (event) => {
+    const linesSoFar = countBefore(lines, (line) => line.number > event);
+    const eventAbove = lines[linesSoFar - 1]?.number ?? chapter.first - 1;
+    const eventBelow = lines[linesSoFar]?.number ?? chapter.last + 1;
+    const fractionToNextLine = clamp((event - eventAbove) / (eventBelow - eventAbove), 0, 1);
     return height * (linesSoFar + fractionToNextLine);
   };
 }

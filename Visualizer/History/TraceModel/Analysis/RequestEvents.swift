@@ -1,8 +1,7 @@
-// RequestPaths.swift: how we pick out one client request's events from a trace.
+// RequestEvents.swift: how we pick out one client request's events from a trace.
 //
-// A request's path is the events that it caused, from its arrival to its response. That's a few dozen events out of
-// perhaps a million, and most of them don't mention the request. But each event we find holds a value that identifies
-// the next ones. For a write:
+// From its arrival to its response, a request causes a few dozen events. A trace has perhaps a million, and most of
+// them don't mention the request. But each event we find holds a value that identifies the next ones. For a write:
 //
 //     event               value                                      leads to
 //     request-received    its sequence number (the request number)   request-proposed, request-completed
@@ -14,18 +13,18 @@
 // The response goes out with the first `responses-sent` after `request-completed`.
 //
 // All of these are recorded by the member that the client contacted, so one forward pass over its events finds them
-// (WritePath.swift, ReadPath.swift). We then follow its messages to see what the other members did
-// (FollowerPath.swift, ReadIndexMessages.swift). This file holds what those searches share.
+// (WriteEvents.swift, ReadEvents.swift). We then follow its messages to see what the other members did
+// (FollowerEvents.swift, ReadIndexMessages.swift). This file holds what those searches share.
 //
-// RULES    TraceModel-H2: no sequence of events can make these searches trap. A step that's not in the trace is nil.
-// READ NEXT  WritePath.swift
+// RULES    TraceModel-H2: no sequence of events can make these searches trap. An event that's not in the trace is nil.
+// READ NEXT  WriteEvents.swift
 
 package import Trace
 
-/// How many events we search for a step that may never have happened. Without limits, each missing step would cost a
-/// scan of the rest of the trace. The price is that an extremely late step is reported as missing.
-enum PathSearchLimit {
-    /// For steps that wait on a disk. The slowest is normally the backend's batch, which closes about every 100 ms.
+/// How far we search for an event that may never have happened. Without limits, each missing one would cost a scan of
+/// the rest of the trace. The price is that an extremely late event is reported as missing.
+enum RequestSearchLimit {
+    /// For events that wait on a disk. The slowest is normally the backend's batch, which closes about every 100 ms.
     static let diskWrite = 200_000
     /// For an exchange of messages between the leader and its followers.
     static let roundTrip = 5000
@@ -42,13 +41,13 @@ extension CausalHistory {
         }
     }
 
-    /// Decodes `event` if its kind can be part of a request's path. Returns nil for other kinds, without decoding them.
-    func requestPathEvent(at event: Int) -> Event? {
-        isAny(of: requestPathKinds, event) ? record(at: event).event : nil
+    /// Decodes `event` if its kind can belong to a request. Returns nil for other kinds, without decoding them.
+    func requestEvent(at event: Int) -> Event? {
+        isAny(of: requestEventKinds, event) ? record(at: event).event : nil
     }
 }
 
-private let requestPathKinds = EventKinds(
+private let requestEventKinds = EventKinds(
     EntriesTruncated.kind, CompactionScheduled.kind, EntriesAppended.kind, WriteIssued.kind,
     LogSynced.kind, CommitAdvanced.kind, ApplyIssued.kind, EntriesApplied.kind, RevisionWritten.kind,
     EntryApplied.kind, WatchEventsSent.kind, RequestProposed.kind, RequestRejected.kind, RequestCompleted.kind,

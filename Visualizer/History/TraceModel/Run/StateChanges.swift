@@ -1,17 +1,17 @@
-// PhaseChanges.swift: what changed from one phase of a run to the next.
+// StateChanges.swift: what changed from one cluster state of a run to the next.
 //
-// A phase is an interval in which no member's state changes (Phase.swift). We find changes such as "n1 crashes" by
-// comparing each phase with the one before, instead of reading them off the trace. That way it makes no difference
-// whether a fault was injected or only observed, and a caption can't disagree with the states that are drawn next to
-// it. The timeline's notes and an episode's fault steps both come from here.
+// A run is a sequence of cluster states (ClusterState.swift). We find changes such as "n1 crashes" by comparing each
+// cluster state with the one before, instead of reading them off the trace. That way it makes no difference whether a
+// fault was injected or only observed, and a caption can't disagree with the states that are drawn next to it. The
+// timeline's notes and an episode's fault steps both come from here.
 //
 // READ NEXT  RunSummary.swift
 
 package import Identifiers
 import Trace
 
-/// One difference between a phase and the next, in either a member or the network.
-package struct PhaseChange {
+/// One difference between a cluster state and the next, in either a member or the network.
+package struct StateChange {
     package enum Kind: Hashable {
         case added(isLearner: Bool), promoted, removed
         case started, crashed, stopped, restarted, paused, resumed
@@ -32,9 +32,9 @@ package struct PhaseChange {
     package let member: MemberID
     /// When the change began, in nanoseconds.
     package let moment: Int64
-    package let before: Phase
-    /// The first phase in which the change is complete.
-    package let after: Interval<Phase>
+    package let before: ClusterState
+    /// The first cluster state in which the change is complete.
+    package let after: Interval<ClusterState>
 
     /// Whether something broke.
     package var isFault: Bool {
@@ -87,32 +87,32 @@ package struct MemberLink: Hashable {
     package let other: MemberID
 }
 
-extension [Interval<Phase>] {
+extension [Interval<ClusterState>] {
     /// Each member reports its part of a network change separately. We merge reports within this many nanoseconds.
     private static var linkMergeWindow: Int64 { 200_000_000 }
 
-    /// The phase at a moment. A moment outside the run gets the nearest phase, or an empty one if there are none.
-    package func phase(at moment: Int64) -> Phase {
+    /// The cluster state at a moment. A moment outside the run gets the nearest one, or an empty one if there are none.
+    package func clusterState(at moment: Int64) -> ClusterState {
         let firstLater = partitioningIndex { $0.start > moment }
         let nearest = self[..<firstLater].last ?? first
-        return nearest?.value ?? Phase()
+        return nearest?.value ?? ClusterState()
     }
 
     /// All changes to these members and the links between them, oldest first.
-    package func changes(of members: [MemberID]) -> [PhaseChange] {
+    package func changes(of members: [MemberID]) -> [StateChange] {
         (memberChanges(of: members) + linkChanges(among: members)).sorted { $0.moment < $1.moment }
     }
 
-    private func memberChanges(of members: [MemberID]) -> [PhaseChange] {
-        var changes: [PhaseChange] = []
-        var previous = Phase()
+    private func memberChanges(of members: [MemberID]) -> [StateChange] {
+        var changes: [StateChange] = []
+        var previous = ClusterState()
         var isPastStartup = false
         for current in self {
             for member in members {
                 guard let state = current.value.members[member] else { continue }
                 for kind in state.changes(from: previous.members[member], isPastStartup: isPastStartup) {
                     changes.append(
-                        PhaseChange(kind: kind, member: member, moment: current.start, before: previous, after: current)
+                        StateChange(kind: kind, member: member, moment: current.start, before: previous, after: current)
                     )
                 }
             }
@@ -122,19 +122,19 @@ extension [Interval<Phase>] {
         return changes
     }
 
-    private func linkChanges(among members: [MemberID]) -> [PhaseChange] {
-        var changes: [PhaseChange] = []
+    private func linkChanges(among members: [MemberID]) -> [StateChange] {
+        var changes: [StateChange] = []
         for (previous, current) in zip(map(\.value), dropFirst()) {
             for kind in current.value.linkChanges(from: previous, among: members) {
                 // We keep extending the last change until every member has reported its part of it.
                 if let last = changes.last, current.start - last.moment <= Self.linkMergeWindow,
                     let merged = last.kind.merged(with: kind)
                 {
-                    changes[changes.count - 1] = PhaseChange(
+                    changes[changes.count - 1] = StateChange(
                         kind: merged, member: .none, moment: last.moment, before: last.before, after: current)
                 } else {
                     changes.append(
-                        PhaseChange(kind: kind, member: .none, moment: current.start, before: previous, after: current))
+                        StateChange(kind: kind, member: .none, moment: current.start, before: previous, after: current))
                 }
             }
         }
@@ -142,7 +142,7 @@ extension [Interval<Phase>] {
     }
 }
 
-extension PhaseChange.Kind {
+extension StateChange.Kind {
     /// Combines two changes that both cut links or both restore them. Returns nil for any other pair.
     fileprivate func merged(with next: Self) -> Self? {
         switch (self, next) {
@@ -153,7 +153,7 @@ extension PhaseChange.Kind {
     }
 }
 
-extension Phase {
+extension ClusterState {
     /// Of the members that consider themselves leader, the one with the highest term. It may lack a quorum.
     package var newestLeader: MemberID? {
         let leaders = members.filter(\.value.leads)
@@ -193,7 +193,7 @@ extension Phase {
         return areDisjoint ? sides : nil
     }
 
-    fileprivate func linkChanges(from previous: Phase, among memberIDs: [MemberID]) -> [PhaseChange.Kind] {
+    fileprivate func linkChanges(from previous: ClusterState, among memberIDs: [MemberID]) -> [StateChange.Kind] {
         // A member's cuts also vanish when it goes down or is removed, but that heals nothing. So we only compare the
         // members that didn't come or go.
         let possiblyUp: [MemberState.Presence?] = [.running, .paused, .unknown]
@@ -208,7 +208,7 @@ extension Phase {
         let restored = cutBefore.filter { !cutNow.contains($0) }
         let newlyCut = cutNow.filter { !cutBefore.contains($0) }
 
-        var changes: [PhaseChange.Kind] = []
+        var changes: [StateChange.Kind] = []
         if !restored.isEmpty { changes.append(.restored(restored)) }
         if !newlyCut.isEmpty { changes.append(.cut(newlyCut)) }
         return changes
@@ -216,10 +216,11 @@ extension Phase {
 }
 
 extension MemberState {
-    /// How this state differs from `previous`, which is nil if the member wasn't in the previous phase. `isPastStartup`
-    /// is false until the cluster has had a leader. Members are expected to appear until then, so we don't report it.
-    fileprivate func changes(from previous: MemberState?, isPastStartup: Bool) -> [PhaseChange.Kind] {
-        var changes: [PhaseChange.Kind] = []
+    /// How this state differs from `previous`, which is nil if the member wasn't in the previous cluster state.
+    /// `isPastStartup` is false until the cluster has had a leader. Members are expected to appear until then, so we
+    /// don't report it.
+    fileprivate func changes(from previous: MemberState?, isPastStartup: Bool) -> [StateChange.Kind] {
+        var changes: [StateChange.Kind] = []
         if let change = presenceChange(from: previous, isPastStartup: isPastStartup) { changes.append(change) }
         guard isUp else { return changes }
 
@@ -230,7 +231,7 @@ extension MemberState {
             if let impairment { changes.append(.impaired(impairment)) }
         }
 
-        // We only know that a new leader has just won if we also saw it in the previous phase.
+        // We only know that a new leader has just won if we also saw it in the previous cluster state.
         let isNewLeader = leads && (!previous.leads || previous.term != term)
         if isNewLeader { changes.append(previous.isUp ? .won(term) : .leads(term)) }
         // A leader without a trace may have crashed and restarted instead.
@@ -249,7 +250,7 @@ extension MemberState {
     }
 
     /// What happened to the member's process, or nil if there's nothing to report.
-    private func presenceChange(from previous: MemberState?, isPastStartup: Bool) -> PhaseChange.Kind? {
+    private func presenceChange(from previous: MemberState?, isPastStartup: Bool) -> StateChange.Kind? {
         guard previous?.presence != presence else { return nil }
         return switch (previous?.presence, presence) {
         case (nil, .notStarted), (nil, .unknown): isPastStartup ? .added(isLearner: isLearner) : nil
@@ -273,7 +274,7 @@ extension MemberState {
 extension CausalHistory {
     /// The only member that reported a cut even though all its ends were running, or nil if that's not the case. Such a
     /// cut may be one-way: all we know is that this member's outgoing messages were dropped.
-    package func onlySender(affectedBy cut: PhaseChange) -> MemberID? {
+    package func onlySender(affectedBy cut: StateChange) -> MemberID? {
         guard cut.members.allSatisfy({ cut.after.value.members[$0]?.presence == .running }) else { return nil }
         let reports = faults.filter { fault in
             guard case .link(let peer) = fault.target, cut.members.contains(peer) else { return false }

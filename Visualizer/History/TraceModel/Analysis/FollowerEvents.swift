@@ -1,4 +1,4 @@
-// FollowerPath.swift: finds how one log entry was replicated to each follower.
+// FollowerEvents.swift: finds how one log entry was replicated to each follower.
 //
 // The leader sends the entry in an append message. The follower saves it to its write-ahead log (WAL), and acknowledges
 // it once it's been fsynced:
@@ -11,14 +11,14 @@
 // we fill in the middle from the follower's. An append can be lost or rejected, so the leader may send the same entry
 // several times, and we try to pick the attempt that delivered it.
 //
-// READ NEXT  ReadPath.swift
+// READ NEXT  ReadEvents.swift
 
 package import Identifiers
 import Trace
 
-/// The replication of one entry to one follower. Each step is an event's index in the history, or nil if the traces
-/// don't contain that step.
-package struct FollowerPath: Hashable, Sendable {
+/// The replication of one entry to one follower. Each event is an index into the history, or nil if the traces don't
+/// have it.
+package struct FollowerEvents: Hashable, Sendable {
     package let member: MemberID
     /// The leader sent an append containing the entry.
     package internal(set) var sent: Int
@@ -45,15 +45,15 @@ package struct FollowerPath: Hashable, Sendable {
 }
 
 extension CausalHistory {
-    /// Returns a path for each follower that the leader sent the write's entry to.
-    func followerPaths(of path: WritePath, appendedAt appended: Int) -> [FollowerPath] {
-        findRoundTrips(of: path, appendedAt: appended).map { roundTrip in
+    /// Returns the events of each follower that the leader sent the write's entry to.
+    func followerEvents(of write: WriteEvents, appendedAt appended: Int) -> [FollowerEvents] {
+        findRoundTrips(of: write, appendedAt: appended).map { roundTrip in
             var follower = roundTrip
             follower.delivery = deliveryStatus(
                 of: follower.sent, repliedAt: follower.replyReceived, since: appended,
-                isEquivalent: { $0.isAppend(containing: path.index) })
-            findWALWrite(&follower, of: path)
-            findStoredAppend(&follower, of: path)
+                isEquivalent: { $0.isAppend(containing: write.index) })
+            findWALWrite(&follower, of: write)
+            findStoredAppend(&follower, of: write)
             return follower
         }
     }
@@ -64,30 +64,30 @@ extension CausalHistory {
     private struct RoundTripScan {
         /// The event at which the write was over. The scan continues beyond it, but stops tracking lost appends.
         let writeEnd: Int
-        var followers: [MemberID: FollowerPath] = [:]
+        var followers: [MemberID: FollowerEvents] = [:]
         /// The followers that rejected the append we're tracking, and haven't been sent the entry again yet.
         var awaitingRetry: Set<MemberID> = []
     }
 
     /// Finds each follower's append and acknowledgment, in the order the appends were sent.
-    private func findRoundTrips(of path: WritePath, appendedAt appended: Int) -> [FollowerPath] {
+    private func findRoundTrips(of write: WriteEvents, appendedAt appended: Int) -> [FollowerEvents] {
         // A write normally ends with its response, but one that timed out can still be committed afterwards. We search
         // a little further than that, since a follower that wasn't needed for the quorum may get the entry later.
-        let laneEnd = lanes[path.lane].events.upperBound
-        let writeEnd = max(path.flushed ?? laneEnd, path.committed ?? 0)
-        let searchEnd = min(laneEnd, max(writeEnd, appended) + PathSearchLimit.roundTrip)
+        let bootEnd = boots[write.boot].events.upperBound
+        let writeEnd = max(write.flushed ?? bootEnd, write.committed ?? 0)
+        let searchEnd = min(bootEnd, max(writeEnd, appended) + RequestSearchLimit.roundTrip)
 
         var scan = RoundTripScan(writeEnd: writeEnd)
         for event in appended..<searchEnd {
             // Stop if the entry is replaced, or if the member is elected again. Acknowledgments that it collects in a
             // later term are too late for this one.
-            if event == path.overwritten { break }
-            if let change = payload(RoleChanged.self, at: event), change.isElection, change.term > path.term { break }
+            if event == write.overwritten { break }
+            if let change = payload(RoleChanged.self, at: event), change.isElection, change.term > write.term { break }
 
-            if let sent = payload(RaftMessageSent.self, at: event)?.message, sent.isAppend(containing: path.index) {
+            if let sent = payload(RaftMessageSent.self, at: event)?.message, sent.isAppend(containing: write.index) {
                 trackAppend(to: sent.to, at: event, in: &scan)
             } else if let reply = payload(RaftMessageReceived.self, at: event)?.message, reply.type == .appResp {
-                trackReply(reply, at: event, for: path, in: &scan)
+                trackReply(reply, at: event, for: write, in: &scan)
             }
         }
         return scan.followers.values.sorted { $0.sent < $1.sent }
@@ -102,18 +102,19 @@ extension CausalHistory {
             guard retriesRejected || retriesUndelivered, previous.replyReceived == nil else { return }
             firstSent = previous.firstSent
         }
-        scan.followers[member] = FollowerPath(
+        scan.followers[member] = FollowerEvents(
             member: member, sent: event, firstSent: firstSent, received: receiveEvent(ofMessageSentAt: event))
     }
 
     /// Records a follower's reply if it rejects the tracked append, or is the first to acknowledge the entry.
-    private func trackReply(_ reply: TraceMessage, at event: Int, for path: WritePath, in scan: inout RoundTripScan) {
+    private func trackReply(_ reply: TraceMessage, at event: Int, for write: WriteEvents, in scan: inout RoundTripScan)
+    {
         guard let follower = scan.followers[reply.from], follower.replyReceived == nil else { return }
         if reply.reject {
             if reply.index == content(follower.sent)?.index { scan.awaitingRetry.insert(reply.from) }
             return
         }
-        guard reply.index >= path.index, reply.term >= path.term else { return }
+        guard reply.index >= write.index, reply.term >= write.term else { return }
 
         // If the tracked append was lost, this acknowledges a late retry that `trackAppend` ignored.
         if event >= scan.writeEnd, message(sentAt: follower.sent)?.delivery == .lost { return }
@@ -125,20 +126,20 @@ extension CausalHistory {
     // MARK: - In the follower's trace
 
     /// Fills in when the follower wrote the entry to its WAL and fsynced it.
-    private func findWALWrite(_ follower: inout FollowerPath, of path: WritePath) {
+    private func findWALWrite(_ follower: inout FollowerEvents, of write: WriteEvents) {
         guard let received = follower.received else { return }
-        let searchEnd = min(received + PathSearchLimit.diskWrite, lanes[lane(of: received)].events.upperBound)
+        let searchEnd = min(received + RequestSearchLimit.diskWrite, boots[boot(of: received)].events.upperBound)
 
         // Tickets number the WAL writes. An fsync covers every write up to the ticket it reports.
         var ticket: UInt64 = 0
         for event in received..<searchEnd {
-            switch requestPathEvent(at: event) {
+            switch requestEvent(at: event) {
             case .entriesAppended(let entries) where follower.issued == nil:
                 // Give up if the follower is about to store a different entry at this index.
-                if let term = entries.term(at: path.index), term != path.term { return }
-            case .writeIssued(let write) where follower.issued == nil && write.covers(path.index):
+                if let term = entries.term(at: write.index), term != write.term { return }
+            case .writeIssued(let issued) where follower.issued == nil && issued.covers(write.index):
                 follower.issued = event
-                ticket = write.ticket
+                ticket = issued.ticket
             case .logSynced(let sync) where follower.issued != nil && sync.ticket >= ticket:
                 follower.synced = event
                 return
@@ -147,14 +148,14 @@ extension CausalHistory {
         }
     }
 
-    /// Points the path at the append that the follower actually stored, the last one before its WAL write. A follower
-    /// can answer one append without storing it, and then get the entry from a later one.
-    private func findStoredAppend(_ follower: inout FollowerPath, of path: WritePath) {
+    /// Finds the append that the follower actually stored, the last one before its WAL write. A follower can answer one
+    /// append without storing it, and then get the entry from a later one.
+    private func findStoredAppend(_ follower: inout FollowerEvents, of write: WriteEvents) {
         guard let received = follower.received, let issued = follower.issued else { return }
         let receiveEvent = earlier(than: issued, within: issued - received).first { event in
-            payload(RaftMessageReceived.self, at: event)?.message.isAppend(containing: path.index) == true
+            payload(RaftMessageReceived.self, at: event)?.message.isAppend(containing: write.index) == true
         }
-        guard let receiveEvent, let sendEvent = partner(of: receiveEvent), lane(of: sendEvent) == path.lane else {
+        guard let receiveEvent, let sendEvent = partner(of: receiveEvent), boot(of: sendEvent) == write.boot else {
             return
         }
         follower.sent = sendEvent

@@ -1,4 +1,4 @@
-// Campaigns.swift: the details behind each stage of an election.
+// ElectionDetails.swift: the details behind each stage of an election.
 //
 // A stage (ElectionStages.swift) only records that something happened: a member campaigned, won or stepped down. The
 // functions here search the events around it for the details that a diagram needs: which messages the member
@@ -40,6 +40,16 @@ package enum StepDownReason {
     case lostQuorum
     /// It received a message from a later term.
     case laterTerm(Term, from: MemberID)
+}
+
+/// A leader's attempt to hand its role to another member.
+package struct Handover {
+    /// The event in which the leader began it.
+    package let event: Int
+    package let target: MemberID
+    /// Nil if the traces don't show why.
+    package let reason: StepDownReason?
+    package let hasFailed: Bool
 }
 
 extension ElectionEpisode {
@@ -124,7 +134,7 @@ extension ElectionEpisode {
     // MARK: - Membership changes, transfers and step-downs
 
     /// The membership change in `stage`. Nil unless we know that it affects exactly one member.
-    package func change(in stage: ElectionStage) -> MemberChange? {
+    func change(in stage: ElectionStage) -> MemberChange? {
         guard let new = history.payload(ConfigurationChanged.self, at: stage.firstEvent)?.configuration,
             let old = stage.before[history.member(at: stage.firstEvent)]?.configuration
         else { return nil }
@@ -139,13 +149,23 @@ extension ElectionEpisode {
         return changes.count == 1 ? changes[0] : nil
     }
 
+    /// The episode's leadership transfers, oldest first.
+    package var handovers: [Handover] {
+        stages.compactMap { stage in
+            guard let target = transferTarget(in: stage) else { return nil }
+            return Handover(
+                event: stage.firstEvent, target: target, reason: stepDownReason(of: stage),
+                hasFailed: isFailedTransfer(stage))
+        }
+    }
+
     /// The member that the leader asks to take over. Nil if `stage` isn't a leadership transfer.
-    package func transferTarget(in stage: ElectionStage) -> MemberID? {
+    func transferTarget(in stage: ElectionStage) -> MemberID? {
         history.payload(TransferChanged.self, at: stage.firstEvent)?.target
     }
 
     /// Whether `stage` is a leadership transfer that the target didn't act on. False if it's too early to tell.
-    package func isFailedTransfer(_ stage: ElectionStage) -> Bool {
+    func isFailedTransfer(_ stage: ElectionStage) -> Bool {
         guard let target = transferTarget(in: stage), history.hadTimeForReply(stage.firstEvent) else { return false }
 
         // The target should be the next to campaign, though that may be in a part of the traces we haven't read.
@@ -161,7 +181,7 @@ extension ElectionEpisode {
     }
 
     /// The reason for a transfer or step-down stage. Nil if the traces don't show it.
-    package func stepDownReason(of stage: ElectionStage) -> StepDownReason? {
+    func stepDownReason(of stage: ElectionStage) -> StepDownReason? {
         let cause = history.cause(of: stage.firstEvent)?.event
         if history.payload(DiskOverdue.self, at: cause) != nil { return .overdueDisk }
         if history.payload(QuorumLost.self, at: cause) != nil { return .lostQuorum }

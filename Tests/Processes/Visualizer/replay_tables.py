@@ -1,4 +1,4 @@
-"""replay_facts.py: reads the tables of a replay without a browser, and finds sentences that explain nothing."""
+"""replay_tables.py: reads the tables of a replay without a browser, and finds sentences that explain nothing."""
 
 import json
 import pathlib
@@ -17,7 +17,7 @@ NO_DIGITS = str.maketrans("", "", "0123456789")
 
 
 def decode_table(chapter, name):
-    """Returns a table's rows as dictionaries, as ChapterFacts.js does."""
+    """Returns a table's rows as dictionaries, as ChapterRows.js does."""
     table = chapter["tables"][name]
     rows = [dict(zip(table["columns"], row)) for row in table["rows"]]
     for row in rows:
@@ -26,7 +26,7 @@ def decode_table(chapter, name):
     return rows
 
 
-class Facts:
+class ReplayTables:
     """A replay's first chapter, read from its page or from a live page's JSON. Rows refer to members by name."""
 
     def __init__(self, text):
@@ -51,7 +51,7 @@ def poor_sentences(steps):
         # "cause" is the index of the step that led to this one, or negative if there's none. "from" is this step's own
         # index.
         cause = steps[step["cause"]] if step["cause"] >= 0 else None
-        if step["cause"] >= step["startStep"]:
+        if step["cause"] >= step["startEvent"]:
             problems.append(f"`{caption}` has a cause that comes later: `{reason}`")
 
         # Most sentences differ only in their numbers, so we check each template once.

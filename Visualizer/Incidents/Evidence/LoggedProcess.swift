@@ -1,20 +1,20 @@
-// ProcessRun.swift: what one etcd process reported between its start and its last log line.
+// LoggedProcess.swift: what one etcd process reported between its start and its last log line.
 //
-// A member's log can span many restarts, each with its own flags, version and reason for exiting. So we group its facts
-// (the relevant log lines, see Fact.swift) into one run per process. Traces and live members produce runs too.
+// A member's log can span many restarts, each with its own flags, version and reason for exiting. So we group its
+// events (the relevant log lines, see LoggedEvent.swift) by process. Traces and live members describe processes too.
 //
 // READ NEXT  ClusterAssignment.swift
 
 import TraceModel
 
 /// One process of one member.
-package final class ProcessRun {
+package final class LoggedProcess {
     /// What we call the member when a pasted log doesn't name it.
     package static let unnamedMember = "this member"
 
-    /// Settings are logged at startup, so we only search this many facts instead of the whole run.
-    private static let startupFactLimit = 16
-    private static let startupKinds: [Fact.Kind] = [.launched, .configured, .identified]
+    /// Settings are logged at startup, so we only search this many events instead of all of them.
+    private static let startupEventLimit = 16
+    private static let startupKinds: [LoggedEvent.Kind] = [.launched, .configured, .identified]
     /// How long a process may keep logging after the error that ends it.
     private static let exitGraceSeconds = 2.0
 
@@ -27,27 +27,27 @@ package final class ProcessRun {
     package internal(set) var cluster = 0
     /// The cluster that the traces put it in. Nil if it has no trace.
     var tracedCluster: RunCluster?
-    package internal(set) var facts: [Fact] = []
-    /// The process's warnings and errors. Some of them are also in `facts`.
-    var warnings: [Fact] = []
-    /// The Unix time of the last log line, whether or not it became a fact.
+    package internal(set) var events: [LoggedEvent] = []
+    /// The process's warnings and errors. Some of them are also in `events`.
+    var warnings: [LoggedEvent] = []
+    /// The Unix time of the last log line, whether or not it became an event.
     package internal(set) var end = 0.0
     /// Whether the timestamps have no time zone, as in etcd 3.4's legacy log format.
     var isLocalTime = false
 
-    /// The Unix time of the first fact.
-    package var start: Double { facts.first?.time ?? end }
+    /// The Unix time of the first event.
+    package var start: Double { events.first?.time ?? end }
     /// The etcd version, or an empty string if it's unknown.
     package var version: String { setting("etcd-version") ?? "" }
 
-    package subscript(kind: Fact.Kind) -> [Fact] { facts.filter { $0.kind == kind } }
+    package subscript(kind: LoggedEvent.Kind) -> [LoggedEvent] { events.filter { $0.kind == kind } }
 
-    package func facts(of kinds: [Fact.Kind]) -> [Fact] { facts.filter { kinds.contains($0.kind) } }
+    package func events(of kinds: [LoggedEvent.Kind]) -> [LoggedEvent] { events.filter { kinds.contains($0.kind) } }
 
     /// Returns a value that the process logged at startup, such as "name" or "data-dir".
     package func setting(_ name: String) -> String? {
-        for fact in facts.prefix(Self.startupFactLimit) where Self.startupKinds.contains(fact.kind) {
-            if let value = fact[name] { return value }
+        for event in events.prefix(Self.startupEventLimit) where Self.startupKinds.contains(event.kind) {
+            if let value = event[name] { return value }
         }
         return nil
     }
@@ -59,12 +59,12 @@ package final class ProcessRun {
     package var finalRevision: Int? { self[.revisionSeen].last?.number("current-rev") }
 
     /// Whether the process ever knew a leader.
-    package var hadLeader: Bool { facts.contains { $0.kind == .leaderSeen } }
+    package var hadLeader: Bool { events.contains { $0.kind == .leaderSeen } }
 
     /// The error that ended the process, if any.
-    package var exitError: Fact? {
+    package var exitError: LoggedEvent? {
         // If the log carries on after a fatal error, another program must have written that line.
-        let fatalLine = facts.first { $0.kind == .fatal && $0.time >= end - Self.exitGraceSeconds }
+        let fatalLine = events.first { $0.kind == .fatal && $0.time >= end - Self.exitGraceSeconds }
         if let fatalLine { return fatalLine }
 
         // A removed member exits with the same message whether it was running at the time or started afterward. Only

@@ -1,34 +1,34 @@
-// QuestionFacts.swift: generates the quiz questions for a replay made with `--predict`.
+// QuestionRows.swift: generates the quiz questions for a replay made with `--predict`.
 //
 // In this mode, the page asks the user to predict a member's decision before revealing it: will it grant this vote, and
 // is this entry committed now? DecisionTracker.swift finds each decision and the event that prompted it, such as a vote
-// request arriving. The question appears at that event, and is answered at the step where the member decides.
+// request arriving. The question appears at that event, and is answered at the event where the member decides.
 //
-// READ NEXT  CodeFacts.swift
+// READ NEXT  CodeRows.swift
 
 import Diagrams
 import Identifiers
 import Trace
 import TraceModel
 
-/// Collects the questions. Each is a fact that lasts from the step that asks it through the step that answers it.
-struct QuestionFacts: Sendable {
+/// Collects the questions. Each is a row that lasts from the event that asks it through the event that answers it.
+struct QuestionRows: Sendable {
     /// A busy leader commits thousands of entries in the same way, so only the first ones of each term get a question.
     private static let commitQuestionsPerTerm = 4
 
-    private(set) var facts = FactTable()
+    private(set) var rows = Table()
     private var decisions = DecisionTracker()
     private var commitQuestionCounts: [Term: Int] = [:]
 
-    /// Adds a question if a member decides on a vote or a commit in this step.
-    mutating func add(_ step: ReplayStep, _ cursor: HistoryCursor, _ context: ReplayContext) {
-        guard let decision = decisions.decision(at: step.occurrence, in: cursor),
-            let questionStep = context.step(of: decision.input), let replica = cursor.replicas[step.record.member]
+    /// Adds a question if a member decides on a vote or a commit in this event.
+    mutating func add(_ event: ReplayEvent, _ cursor: HistoryCursor, _ context: ReplayContext) {
+        guard let decision = decisions.decision(at: event.occurrence, in: cursor),
+            let questionEvent = context.number(of: decision.input), let replica = cursor.replicas[event.record.member]
         else { return }
 
         let name = context.names[replica.member]
         let question: String
-        var explanation = step.narration.text + "."
+        var explanation = event.narration.text + "."
         switch decision.kind {
         case .vote(let request):
             let vote = request.type == .preVote ? "pre-vote" : "vote"
@@ -43,8 +43,8 @@ struct QuestionFacts: Sendable {
             if !decision.isYes { explanation = "\(name)'s commit index stays at \(replica.commit)." }
         }
 
-        facts.add(
-            from: questionStep, until: step.number + 1,
-            ["text": .text(question), "isYes": FactValue(decision.isYes), "explanation": .text(explanation)])
+        rows.add(
+            from: questionEvent, until: event.number + 1,
+            ["text": .text(question), "isYes": Cell(decision.isYes), "explanation": .text(explanation)])
     }
 }

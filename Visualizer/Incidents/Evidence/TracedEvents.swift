@@ -1,9 +1,10 @@
-// TraceFacts.swift: converts our server's traces into the same facts that a log would produce.
+// TracedEvents.swift: converts our server's trace events into the ones that a log would have.
 //
 // A trace is a structured record of a member's events. It has more detail than a log, such as every fsync's duration
-// and every change to a key. Converting it to facts lets the same diagnostic checks run on both. There are two passes:
+// and every change to a key. Converting it to `LoggedEvent`s lets the same diagnostic checks run on both. There are two
+// passes:
 //
-//     addTrace      converts the events in one file. Each fact cites its event's sequence number (`seq` in the file).
+//     addTrace      converts the events in one file. Each result cites its sequence number (`seq` in the file).
 //     addTimeline   reads all traces together, which reveals each process's cluster, the run's outages, and the
 //                   crashes and silent members of the cluster that's in use.
 //
@@ -24,9 +25,9 @@ struct TracedProcess: Hashable {
     let origin: TraceOrigin
     let startTime: Int64?
 
-    init(_ lane: Lane, in history: CausalHistory) {
-        origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
-        startTime = lane.events.first.flatMap { history.record(at: $0).time?.wall }
+    init(_ boot: Boot, in history: CausalHistory) {
+        origin = TraceOrigin(member: boot.member, epoch: boot.epoch)
+        startTime = boot.events.first.flatMap { history.record(at: $0).time?.wall }
     }
 
     /// Reading several files together can renumber the epochs (BootNumbering.swift), so we prefer the start time.
@@ -40,37 +41,37 @@ extension Evidence {
     /// etcd logs a warning for an fsync slower than a second, so we use the same threshold.
     private static let slowFsyncNanoseconds = 1_000_000_000
 
-    /// Adds the facts from one trace file.
+    /// Adds the events from one trace file.
     mutating func addTrace(_ history: CausalHistory, file: String) {
-        // A lane holds the events of one process, so it maps to one run, even across files. We skip inferred lanes,
+        // A boot holds the events of one process, even across files. We skip inferred boots,
         // which are only known from other members' traces.
-        for lane in history.lanes where !lane.isInferred {
-            let process = TracedProcess(lane, in: history)
-            let run = tracedRuns[process] ?? ProcessRun()
-            let isNew = tracedRuns.updateValue(run, forKey: process) == nil
-            if isNew { runs.append(run) }
-            run.id = "\(lane.member)"
-            run.member = run.id
+        for boot in history.boots where !boot.isInferred {
+            let traced = TracedProcess(boot, in: history)
+            let process = tracedProcesses[traced] ?? LoggedProcess()
+            let isNew = tracedProcesses.updateValue(process, forKey: traced) == nil
+            if isNew { processes.append(process) }
+            process.id = "\(boot.member)"
+            process.member = process.id
 
             // Every file repeats event 1, `member-started`. Only count it once, or it would look like a restart.
-            for event in lane.events where isNew || history.sequences[event] > 1 {
+            for event in boot.events where isNew || history.sequences[event] > 1 {
                 let record = history.record(at: event)
-                if let time = record.time { run.end = Double(time.wall) / Timestamp.nanosecondsPerSecond }
+                if let time = record.time { process.end = Double(time.wall) / Timestamp.nanosecondsPerSecond }
 
                 let location = "\(file), event \(record.sequence.rawValue)"
                 Self.translate(record.event.payload) { kind, text, fields in
-                    let fact = Fact(kind, text, fields, file: location, time: run.end)
-                    fact.injection = record.event.payload as? FaultInjected
-                    run.facts.append(fact)
-                    if fact.kind == .noSpace {
-                        run.warnings.append(fact.classified(as: KnownMessages["space-exceeded"]))
+                    let logged = LoggedEvent(kind, text, fields, file: location, time: process.end)
+                    logged.injection = record.event.payload as? FaultInjected
+                    process.events.append(logged)
+                    if logged.kind == .noSpace {
+                        process.warnings.append(logged.classified(as: KnownMessages["space-exceeded"]))
                     }
                 }
             }
         }
     }
 
-    /// Labels the traced processes with their clusters, and adds a fact for each write outage and each member fault.
+    /// Labels the traced processes with their clusters, and adds an event for each write outage and each member fault.
     /// Call this once all trace files have been found.
     mutating func addTimeline(on disk: some Disk) throws(DiskError) {
         if traceFiles.isEmpty { return }
@@ -82,58 +83,60 @@ extension Evidence {
         }
 
         let history = try load(.latest)
-        labelTracedRuns(from: history.clusters.count > 1 ? try load(.all) : history)
+        labelTracedProcesses(from: history.clusters.count > 1 ? try load(.all) : history)
         addIntervals(of: history)
     }
 
     /// `history` must have the boots of all clusters.
-    private func labelTracedRuns(from history: CausalHistory) {
-        for lane in history.lanes {
-            let boot = TracedProcess(lane, in: history)
-            let cluster = history.clusters.first { $0.boots.contains(boot.origin) }
-            for (process, run) in tracedRuns where process.isSame(as: boot) { run.tracedCluster = cluster }
+    private func labelTracedProcesses(from history: CausalHistory) {
+        for boot in history.boots {
+            let traced = TracedProcess(boot, in: history)
+            let cluster = history.clusters.first { $0.boots.contains(traced.origin) }
+            for (other, process) in tracedProcesses where other.isSame(as: traced) { process.tracedCluster = cluster }
         }
     }
 
     private mutating func addIntervals(of latest: CausalHistory) {
         guard latest.hasTimes else { return }
 
-        // A phase is an interval in which no member's state changes.
-        let run = WholeRun(latest, separatesReplacements: false)
-        let hasGaps = run.phases.contains(where: \.value.hasUnknownMember)
+        let wholeRun = WholeRun(latest, separatesReplacements: false)
+        let hasGaps = wholeRun.clusterStates.contains(where: \.value.hasUnknownMember)
         areTracesComplete =
             !hasGaps
             && latest.wholeRun.allSatisfy { history in
                 history.membersWithoutSymptoms.isEmpty && !history.members.contains(where: history.isInferred)
             }
 
-        for outage in run.phases.outages {
-            let isOngoing = outage.end == run.phases.last?.end
-            externalFacts.append(
-                Fact(.outage, "writes were unavailable", during: outage, isOngoing: isOngoing, of: .none, in: latest))
+        for outage in wholeRun.clusterStates.outages {
+            let isOngoing = outage.end == wholeRun.clusterStates.last?.end
+            externalEvents.append(
+                LoggedEvent(
+                    .outage, "writes were unavailable", during: outage, isOngoing: isOngoing, of: .none, in: latest))
         }
 
-        let inUse = run.clusters.first { $0.number == latest.clusters.lineage.first?.number }
-        if let inUse { addFaults(in: inUse.summary.phases, of: inUse.history) }
+        let inUse = wholeRun.clusters.first { $0.number == latest.clusters.lineage.first?.number }
+        if let inUse { addFaults(in: inUse.summary.clusterStates, of: inUse.history) }
     }
 
-    private mutating func addFaults(in phases: [Interval<Phase>], of history: CausalHistory) {
-        // Consecutive phases in which a member has the same fault become a single fact.
+    private mutating func addFaults(in clusterStates: [Interval<ClusterState>], of history: CausalHistory) {
+        // Consecutive cluster states in which a member has the same fault become a single event.
         for (member, name) in history.names.sorted(by: { $0.key < $1.key }) {
-            let faults = phases.joined(by: { $0.members[member].flatMap(TracedFault.init) })
+            let faults = clusterStates.joined(by: { $0.members[member].flatMap(TracedFault.init) })
             for interval in faults {
                 let isOngoing = interval.end == history.span.upperBound
-                let fact = Fact(
+                let event = LoggedEvent(
                     interval.value.kind, interval.value.text, during: interval, isOngoing: isOngoing, of: member,
                     in: history)
-                fact.member = name
-                externalFacts.append(fact)
+                event.member = name
+                externalEvents.append(event)
             }
         }
     }
 
-    /// Calls `add` with the kind, text and fields of each fact that an event implies. Most events imply none.
-    private static func translate(_ payload: Any, add: (Fact.Kind, String, KeyValuePairs<String, String>) -> Void) {
+    /// Calls `add` with the kind, text and fields of each logged event that a trace event implies. Most imply none.
+    private static func translate(
+        _ payload: Any, add: (LoggedEvent.Kind, String, KeyValuePairs<String, String>) -> Void
+    ) {
         func addLeader(_ leader: MemberID, term: Term) {
             add(.leaderSeen, "leader \(leader) at term \(term)", ["peer": "\(leader)", "term": "\(term)"])
         }
@@ -186,9 +189,9 @@ extension Evidence {
     }
 }
 
-/// What the traces show to be wrong with a member, as the kind and text of the fact that reports it.
+/// What the traces show to be wrong with a member, as the kind and text of the event that reports it.
 private struct TracedFault: Equatable {
-    let kind: Fact.Kind
+    let kind: LoggedEvent.Kind
     let text: String
 }
 
@@ -209,13 +212,13 @@ extension TracedFault {
     }
 }
 
-extension Fact {
-    /// Creates a fact for a timeline interval. Like any fact with a duration, its time is when it ended.
+extension LoggedEvent {
+    /// Creates an event for a timeline interval. Like any event with a duration, its time is when it ended.
     fileprivate convenience init<Value>(
         _ kind: Kind, _ text: String, during interval: Interval<Value>, isOngoing: Bool, of member: MemberID,
         in history: CausalHistory
     ) {
-        // The timeline corrects for clock skew. Undo that, so this fact lines up with the member's other facts.
+        // The timeline corrects for clock skew. Undo that, so this event lines up with the member's other events.
         let endNanoseconds = interval.end &- history.clockOffset(of: member, at: interval.end)
         let end = Double(endNanoseconds) / Timestamp.nanosecondsPerSecond
         let duration = Double(interval.length) / Timestamp.nanosecondsPerSecond

@@ -1,23 +1,24 @@
-// Fact.swift: a single observation, usually a log line, that a diagnosis can test and cite.
+// LoggedEvent.swift: a single observation, usually a log line, that a diagnosis can test and cite.
 //
-// Different etcd versions word the same event differently. A fact hides this from the diagnostic checks: its kind is
-// the same for every version, and its fields have the names that the newest version uses.
+// Different etcd versions word the same thing differently. A `LoggedEvent` hides this from the diagnostic checks: its
+// kind is the same for every version, and its fields have the names that the newest version uses.
 //
 //     {"msg":"slow fdatasync","took":"1.2s"}                   3.5 ---.
-//                                                                     +--> slowFsync, fact["took"] == "1.2s"
+//                                                                     +--> slowFsync, event["took"] == "1.2s"
 //     W | wal: sync duration of 1.2s, expected less than 1s    3.4 ---'
 //
-// `Fact` is a class because one fact can be in several lists, and its time and member are corrected after parsing.
+// `LoggedEvent` is a class because one event can be in several lists, and its time and member are corrected after
+// parsing.
 //
-// READ NEXT  FactQueries.swift
+// READ NEXT  EventQueries.swift
 
 import Bytes
 import GoText
 package import KnownMessages
 package import Trace
 
-package final class Fact {
-    /// The event that a fact reports. MessagePattern.swift maps etcd's log messages to these.
+package final class LoggedEvent {
+    /// What happened. MessagePattern.swift maps etcd's log messages to these.
     package enum Kind: Sendable {
         // Startup and shutdown.
         case flags, launched, certificates, configured, identified, raftStarted, storeOpened, ready, stopping, fatal
@@ -35,7 +36,7 @@ package final class Fact {
         case hashMismatch, snapshotSent, revisionSeen, keyChanged
         /// The beginning and the end of a fault that a test or the simulator caused on purpose.
         case injected, injectionEnded
-        /// An interval from the timeline of the traces (TraceFacts.swift).
+        /// An interval from the timeline of the traces (TracedEvents.swift).
         case outage, crashed, vanished, stalled, silent, diskWait, applyWait
         /// A line that an operator typed, and a line that a client or the kernel printed.
         case command, output
@@ -46,7 +47,7 @@ package final class Fact {
         /// Any other warning or error, from any program.
         case warning
 
-        /// The kinds of a server's facts that can have a `revision`.
+        /// The kinds of a server's events that can have a `revision`.
         package static let withRevision: [Kind] = [.revisionSeen, .storeOpened, .compacted, .keyChanged]
         static let elections: [Kind] = [.leaderSeen, .leaderLost, .campaign, .voteRequested]
     }
@@ -63,7 +64,7 @@ package final class Fact {
         case otherProgram
     }
 
-    /// A named value that was extracted from a plain-text message, or supplied when the fact was created.
+    /// A named value that was extracted from a plain-text message, or supplied when the event was created.
     struct Field {
         let name: String
         let value: String
@@ -77,7 +78,7 @@ package final class Fact {
     package internal(set) var time: Double
     /// The member that wrote the line. For a terminal transcript, the host in the shell prompt.
     package internal(set) var member = ""
-    /// The index of that member's cluster in `Evidence.clusters`. Nil if the fact doesn't come from a server process.
+    /// The index of that member's cluster in `Evidence.clusters`. Nil if the event doesn't come from a server process.
     package internal(set) var cluster: Int?
     /// How long the reported operation took, or by how much it was late. It ended at `time`.
     package internal(set) var seconds = 0.0
@@ -112,7 +113,7 @@ package final class Fact {
         }
     }
 
-    /// Creates a fact that we describe in our own words, for sources other than logs.
+    /// Creates an event that we describe in our own words, for sources other than logs.
     package convenience init(
         _ kind: Kind = .measured, _ text: String, _ fields: KeyValuePairs<String, String> = [:], file: String,
         line: Int = 0, time: Double = 0, member: String = ""
@@ -122,8 +123,8 @@ package final class Fact {
         self.member = member
     }
 
-    /// Sets the catalog entry and context in place, and returns this fact.
-    func classified(as entry: KnownMessage?, in context: Context = .known) -> Fact {
+    /// Sets the catalog entry and context in place, and returns this event.
+    func classified(as entry: KnownMessage?, in context: Context = .known) -> LoggedEvent {
         self.entry = entry
         self.context = context
         return self
@@ -137,7 +138,7 @@ package final class Fact {
 
     /// Whether a campaign is only a pre-vote, the dry run before an election.
     package var isPreVote: Bool {
-        // A fact from a trace has a field for this, while etcd's log only says it in words.
+        // An event from a trace has a field for this, while etcd's log only says it in words.
         if let flag = self["is-pre-vote"] { return flag == "true" }
         return mentions(["pre-candidate", "preCandidate"])
     }

@@ -1,6 +1,6 @@
-// CodeFacts.swift: the server's code behind a replay's steps, for the page's code pane (CodePane.js).
+// CodeRows.swift: the server's code behind a replay's events, for the page's code pane (CodePane.js).
 //
-// Each step that we have code for names a site, which is a function and usually one of its lines (CodeSite.swift). The
+// Each event that we have code for names a site, which is a function and usually one of its lines (CodeSite.swift). The
 // table of contents then has the sites that the run uses, and their functions with the highlighting already done.
 //
 // READ NEXT  ReplayPage.swift
@@ -9,16 +9,16 @@ import Diagrams
 import JSON
 import TraceModel
 
-struct CodeFacts: Sendable {
+struct CodeRows: Sendable {
     /// Nil if the page didn't ask for code.
     private let finder: CodeFinder?
     private var usedSites: Set<CodeSite> = []
 
     init(_ history: CausalHistory, isWanted: Bool) { finder = isWanted ? CodeFinder(history) : nil }
 
-    /// Returns the code that decided a step, if we know it. The cursor must be just past the step's event.
-    mutating func site(of step: ReplayStep, _ cursor: HistoryCursor) -> CodeSite? {
-        guard let site = finder?.site(of: step.occurrence, in: cursor) else { return nil }
+    /// Returns the code that decided an event, if we know it. The cursor must be just past the event.
+    mutating func site(of event: ReplayEvent, _ cursor: HistoryCursor) -> CodeSite? {
+        guard let site = finder?.site(of: event.occurrence, in: cursor) else { return nil }
         usedSites.insert(site)
         return site
     }
@@ -36,8 +36,8 @@ struct CodeFacts: Sendable {
         json.list("sites", sites) { json, site in
             json.field("name", site.rawValue)
             json.field("functionName", site.function.name)
-            json.field("line", FactValue(site.line))
-            json.field("isWaiting", FactValue(site.isWaiting))
+            json.field("line", Cell(site.line))
+            json.field("isWaiting", Cell(site.isWaiting))
         }
         json.list("functions", functions) { json, function in
             json.field("name", function.name)
@@ -49,7 +49,7 @@ struct CodeFacts: Sendable {
     }
 
     private static func write(to json: inout JSONWriter, _ line: CodeLine) {
-        json.field("number", FactValue(line.number))
+        json.field("number", Cell(line.number))
         json.field("indentation", line.indentation)
         json.field("styles", texts: line.spans.map(\.style.rawValue))
         json.field("texts", texts: line.spans.map(\.text))

@@ -1,4 +1,4 @@
-// ReadPath.swift: the steps of one read, from the client's request to the response.
+// ReadEvents.swift: the events of one read, from the client's request to the response.
 //
 // A linearizable read has to see every write that completed before it began. So the member first gets a read index,
 // which is the leader's commit index, and waits until it has applied the log that far. Before the leader hands out a
@@ -8,18 +8,19 @@
 //
 // A serializable read skips straight to `evaluated`.
 //
-// A `ReadPath` records which trace event marks each step, so that diagrams can show what the read waited for. This file
-// finds the steps on the member that the client contacted, and ReadIndexMessages.swift finds the messages in between.
+// `ReadEvents` records where each of these is in the trace, so that diagrams can show what the read waited for. This
+// file finds the events on the member that the client contacted, and ReadIndexMessages.swift finds the messages in
+// between.
 //
 // READ NEXT  ReadIndexMessages.swift
 
 package import Identifiers
 package import Trace
 
-/// One read. Each step is an event's index in the history, or nil if the traces don't contain that step.
-package struct ReadPath: Hashable, Sendable {
-    /// The lane (one boot of one member) in which the request arrived.
-    package let lane: Int
+/// One read. Each event is an index into the history, or nil if the traces don't have it.
+package struct ReadEvents: Hashable, Sendable {
+    /// The boot in which the request arrived.
+    package let boot: Int
     package let received: Int
     package let request: RequestReceived
 
@@ -39,7 +40,7 @@ package struct ReadPath: Hashable, Sendable {
     package internal(set) var round: UInt64 = 0
     /// The members whose replies confirmed the leader, in order of arrival.
     package internal(set) var confirming: [MemberID] = []
-    /// The leader started the heartbeat round. This event is in the leader's lane, which may not be `lane`.
+    /// The leader started the heartbeat round. This event is in the leader's boot, which may not be `boot`.
     package internal(set) var roundStarted: Int?
     /// The leader had heartbeat replies from a quorum.
     package internal(set) var roundConfirmed: Int?
@@ -62,47 +63,47 @@ package struct ReadPath: Hashable, Sendable {
 
 extension CausalHistory {
     /// Follows the read that arrived at the event `received`. Returns nil if that isn't a `request-received`.
-    package func readPath(from received: Int) -> ReadPath? {
+    package func readEvents(from received: Int) -> ReadEvents? {
         let arrival = record(at: received)
         guard case .requestReceived(let request) = arrival.event else { return nil }
 
-        var path = ReadPath(lane: lane(of: received), received: received, request: request)
-        findLocalSteps(&path, requestNumber: arrival.sequence)
-        findReadIndexMessages(&path)
-        return path
+        var read = ReadEvents(boot: boot(of: received), received: received, request: request)
+        findLocalSteps(&read, requestNumber: arrival.sequence)
+        findReadIndexMessages(&read)
+        return read
     }
 
-    /// Fills in the steps that happened on the contacted member.
-    private func findLocalSteps(_ path: inout ReadPath, requestNumber: EventSequence) {
+    /// Fills in the events that happened on the contacted member.
+    private func findLocalSteps(_ read: inout ReadEvents, requestNumber: EventSequence) {
         // A `range-evaluated` doesn't name its request, so we take the last one for the same keys before the reply.
         var latestEvaluation: Int?
 
-        for event in events(after: path.received, limit: .max) {
-            switch requestPathEvent(at: event) {
+        for event in events(after: read.received, limit: .max) {
+            switch requestEvent(at: event) {
             case .readQueued(let queued) where queued.request == requestNumber:
-                path.queued = event
-                path.batch = queued.batch
-            case .readIndexRequested(let requested) where path.queued != nil && requested.batch == path.batch:
-                path.requested = event
+                read.queued = event
+                read.batch = queued.batch
+            case .readIndexRequested(let requested) where read.queued != nil && requested.batch == read.batch:
+                read.requested = event
             case .readIndexKnown(let known):
                 // A sole voter that has applied everything doesn't queue its reads, and reports each one as batch 0.
-                let isForBatch = path.queued != nil && known.batch == path.batch
+                let isForBatch = read.queued != nil && known.batch == read.batch
                 let isForThisRead = known.batch == 0 && record(at: event).causes.contains(requestNumber)
                 guard isForBatch || isForThisRead else { continue }
-                path.indexKnown = event
-                path.index = known.index
+                read.indexKnown = event
+                read.index = known.index
             case .entriesApplied(let progress):
-                let isCatchingUp = path.indexKnown != nil && path.caughtUp == nil && latestEvaluation == nil
-                if isCatchingUp, progress.applied >= path.index { path.caughtUp = event }
+                let isCatchingUp = read.indexKnown != nil && read.caughtUp == nil && latestEvaluation == nil
+                if isCatchingUp, progress.applied >= read.index { read.caughtUp = event }
             case .rangeEvaluated(let range):
-                if range.key == path.request.key, range.rangeEnd == path.request.rangeEnd { latestEvaluation = event }
+                if range.key == read.request.key, range.rangeEnd == read.request.rangeEnd { latestEvaluation = event }
             case .requestRejected(let rejected) where rejected.request == requestNumber:
-                path.rejected = event
+                read.rejected = event
             case .requestCompleted(let completed) where completed.request == requestNumber:
-                path.replied = event
-                path.evaluated = latestEvaluation
-            case .responsesSent where path.replied != nil || path.rejected != nil:
-                path.flushed = event
+                read.replied = event
+                read.evaluated = latestEvaluation
+            case .responsesSent where read.replied != nil || read.rejected != nil:
+                read.flushed = event
                 return
             default: break
             }
@@ -118,12 +119,12 @@ extension CausalHistory {
 
     /// Whether the traces show the delivery status of each of the read's messages, and its receiver's state. Receivers
     /// that are paused or have no trace don't count.
-    package func isComplete(_ path: ReadPath) -> Bool {
-        path.messages.allSatisfy { event in
+    package func isComplete(_ read: ReadEvents) -> Bool {
+        read.messages.allSatisfy { event in
             guard let sent = message(sentAt: event) else { return false }
             let receiver = sent.content.to
             if isInferred(receiver) || isWaitingAtPausedReceiver(event) { return true }
-            return sent.delivery != .notRecorded && isRecorded(receiver, at: path.received)
+            return sent.delivery != .notRecorded && isRecorded(receiver, at: read.received)
         }
     }
 }

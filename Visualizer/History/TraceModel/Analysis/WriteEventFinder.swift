@@ -1,7 +1,7 @@
-// WritePathBuilder.swift: picks out the steps of one write from a member's trace events.
+// WriteEventFinder.swift: picks out the events of one write from a member's trace.
 //
-// The builder is fed the member's events in order, and records the ones that belong to the write in a `WritePath`. Most
-// events don't name a request, so each step is recognized by something an earlier step revealed. For example, the
+// The builder is fed the member's events in order, and records the ones that belong to the write in a `WriteEvents`.
+// Most events don't name a request, so each is recognized by something an earlier one revealed. For example, the
 // proposal gives the index of the log entry, the write-ahead log (WAL) write containing that index gives a ticket
 // number, and the first fsync to reach that ticket makes the entry durable. There are three complications:
 //
@@ -12,14 +12,14 @@
 //   - A new leader can overwrite an uncommitted entry. If that index is committed and applied later, it holds a
 //     different entry, and mustn't be mistaken for this write.
 //
-// RULES    TraceModel-H2: no sequence of events can make this code trap. A step that's not in the trace is nil.
+// RULES    TraceModel-H2: no sequence of events can make this code trap. An event that's not in the trace is nil.
 // READ NEXT  HistoryCursor.swift
 
 import Identifiers
 import Trace
 
-/// Fills in a `WritePath`, one event at a time.
-struct WritePathBuilder {
+/// Fills in a `WriteEvents`, one event at a time.
+struct WriteEventFinder {
     /// An event that may turn out to belong to the write.
     private struct Buffered<Payload> {
         /// The event's index in the history.
@@ -27,8 +27,8 @@ struct WritePathBuilder {
         let payload: Payload
     }
 
-    /// The steps found so far.
-    private(set) var path: WritePath
+    /// The events found so far.
+    private(set) var found: WriteEvents
     /// The sequence number of the write's `request-received`, or `.none` if this member received no request.
     private let requestNumber: EventSequence
 
@@ -46,8 +46,8 @@ struct WritePathBuilder {
     private var revision = Revision.zero
     private var backendTransaction: UInt64 = 0
 
-    init(_ path: WritePath, requestNumber: EventSequence) {
-        self.path = path
+    init(_ found: WriteEvents, requestNumber: EventSequence) {
+        self.found = found
         self.requestNumber = requestNumber
     }
 
@@ -58,12 +58,12 @@ struct WritePathBuilder {
             // Two missing numbers aren't a match. The proposal that revokes an expired lease doesn't have one either.
             if requestNumber != .none, proposed.request == requestNumber { recordProposal(proposed, at: event) }
         case .requestRejected(let rejected):
-            if rejected.request == requestNumber { path.rejected = event }
+            if rejected.request == requestNumber { found.rejected = event }
         case .requestCompleted(let completed):
-            if completed.request == requestNumber { path.replied = event }
+            if completed.request == requestNumber { found.replied = event }
         case .responsesSent:
-            let hasResponse = path.replied != nil || path.rejected != nil
-            if hasResponse, path.flushed == nil { path.flushed = event }
+            let hasResponse = found.replied != nil || found.rejected != nil
+            if hasResponse, found.flushed == nil { found.flushed = event }
         default:
             processLogEvent(content, at: event)
             processStateMachineEvent(content, at: event)
@@ -72,24 +72,24 @@ struct WritePathBuilder {
     }
 
     /// Whether the entry is in the log, but hasn't been committed or overwritten yet.
-    private var isAwaitingCommit: Bool { path.index != .zero && path.committed == nil && path.overwritten == nil }
+    private var isAwaitingCommit: Bool { found.index != .zero && found.committed == nil && found.overwritten == nil }
 
     private mutating func recordProposal(_ proposed: RequestProposed, at event: Int) {
-        path.proposed = event
-        path.index = proposed.index
-        path.term = proposed.term
-        path.id = proposed.id
+        found.proposed = event
+        found.index = proposed.index
+        found.term = proposed.term
+        found.id = proposed.id
 
         // Now that we know the index, look for the entry among the buffered events.
-        path.appended = earlyAppends.last { $0.payload.term(at: proposed.index) != nil }?.event
+        found.appended = earlyAppends.last { $0.payload.term(at: proposed.index) != nil }?.event
         if let write = earlyWALWrites.last(where: { $0.payload.covers(proposed.index) }) {
-            path.issued = write.event
+            found.issued = write.event
             walTicket = write.payload.ticket
         }
 
         // Only a faulty leader commits an entry this early.
-        if let earlyCommit, isAwaitingCommit, earlyCommit.payload.commit >= path.index {
-            path.committed = earlyCommit.event
+        if let earlyCommit, isAwaitingCommit, earlyCommit.payload.commit >= found.index {
+            found.committed = earlyCommit.event
         }
     }
 
@@ -97,30 +97,30 @@ struct WritePathBuilder {
     private mutating func processLogEvent(_ content: Event, at event: Int) {
         switch content {
         case .entriesAppended(let entries):
-            if path.proposed == nil {
+            if found.proposed == nil {
                 earlyAppends.append(Buffered(event: event, payload: entries))
-            } else if path.appended == nil, entries.term(at: path.index) == path.term {
-                path.appended = event
-            } else if path.overwritten != nil, path.overwritingTerm == .zero {
-                path.overwritingTerm = entries.term(at: path.index) ?? .zero
+            } else if found.appended == nil, entries.term(at: found.index) == found.term {
+                found.appended = event
+            } else if found.overwritten != nil, found.overwritingTerm == .zero {
+                found.overwritingTerm = entries.term(at: found.index) ?? .zero
             }
         case .entriesTruncated(let removed):
-            if isAwaitingCommit, removed.first <= path.index { path.overwritten = event }
+            if isAwaitingCommit, removed.first <= found.index { found.overwritten = event }
         case .writeIssued(let write):
-            if path.proposed == nil {
+            if found.proposed == nil {
                 earlyWALWrites.append(Buffered(event: event, payload: write))
-            } else if path.issued == nil, write.covers(path.index) {
-                path.issued = event
+            } else if found.issued == nil, write.covers(found.index) {
+                found.issued = event
                 walTicket = write.ticket
             }
         case .logSynced(let sync):
-            let isAwaitingFsync = path.issued != nil && path.synced == nil
-            if isAwaitingFsync, sync.ticket >= walTicket { path.synced = event }
+            let isAwaitingFsync = found.issued != nil && found.synced == nil
+            if isAwaitingFsync, sync.ticket >= walTicket { found.synced = event }
         case .commitAdvanced(let advanced):
-            if path.proposed == nil {
+            if found.proposed == nil {
                 earlyCommit = Buffered(event: event, payload: advanced)
-            } else if isAwaitingCommit, advanced.commit >= path.index {
-                path.committed = event
+            } else if isAwaitingCommit, advanced.commit >= found.index {
+                found.committed = event
             }
         default: break
         }
@@ -130,23 +130,25 @@ struct WritePathBuilder {
     private mutating func processStateMachineEvent(_ content: Event, at event: Int) {
         switch content {
         case .applyIssued(let entries):
-            guard path.overwritten == nil, entries.first <= path.index, path.index <= entries.last else { return }
-            if path.applyIssued == nil { path.applyIssued = event }
+            guard found.overwritten == nil, entries.first <= found.index, found.index <= entries.last else { return }
+            if found.applyIssued == nil { found.applyIssued = event }
             discardPendingEffects()
         case .revisionWritten(let written):
             pendingRevisions.append(Buffered(event: event, payload: written.main))
         case .compactionScheduled:
             pendingCompaction = event
-        case .entryApplied(let entry) where path.overwritten == nil && path.isSameEntry(as: entry):
-            if path.applied == nil { path.applied = event }
+        case .entryApplied(let entry) where found.overwritten == nil && found.isSameEntry(as: entry):
+            if found.applied == nil { found.applied = event }
             revision = entry.revision
-            path.written = pendingRevisions.filter { $0.payload == entry.revision }.map(\.event)
-            path.compacted = pendingCompaction
+            found.written = pendingRevisions.filter { $0.payload == entry.revision }.map(\.event)
+            found.compacted = pendingCompaction
         case .entryApplied:
             discardPendingEffects()
         case .watchEventsSent(let sent):
-            let hasChangedKeys = path.applied != nil && !path.written.isEmpty
-            if hasChangedKeys, path.flushed == nil, sent.revision >= revision { path.watchNotifications.append(event) }
+            let hasChangedKeys = found.applied != nil && !found.written.isEmpty
+            if hasChangedKeys, found.flushed == nil, sent.revision >= revision {
+                found.watchNotifications.append(event)
+            }
         default: break
         }
     }
@@ -160,13 +162,13 @@ struct WritePathBuilder {
     private mutating func processBackendEvent(_ content: Event, at event: Int) {
         switch content {
         case .pagesIssued(let pages):
-            let isAwaitingBatch = path.applied != nil && path.pagesIssued == nil
-            guard isAwaitingBatch, pages.applied >= path.index else { return }
-            path.pagesIssued = event
+            let isAwaitingBatch = found.applied != nil && found.pagesIssued == nil
+            guard isAwaitingBatch, pages.applied >= found.index else { return }
+            found.pagesIssued = event
             backendTransaction = pages.transaction
         case .pagesDurable(let pages):
-            let isAwaitingFsync = path.pagesIssued != nil && path.pagesDurable == nil
-            if isAwaitingFsync, pages.transaction >= backendTransaction { path.pagesDurable = event }
+            let isAwaitingFsync = found.pagesIssued != nil && found.pagesDurable == nil
+            if isAwaitingFsync, pages.transaction >= backendTransaction { found.pagesDurable = event }
         default: break
         }
     }

@@ -1,8 +1,8 @@
-// LaneLayout.swift: sorting trace records into lanes, the first step in building a history.
+// BootLayout.swift: sorting trace records into boots, the first step in building a history.
 //
-// A lane holds the events from one boot of one member, which gave them the sequence numbers 1, 2, 3 and so on. Records
-// reach the loader in any order, so we group them by lane, sort each lane and drop duplicates. The lanes are then laid
-// end to end, and from here on an event is identified by its index in that list:
+// A boot is one process of one member, which gave its events the sequence numbers 1, 2, 3 and so on. Records reach the
+// loader in any order, so we group them by boot, sort each boot and drop duplicates. The boots are then laid end to
+// end, and from here on an event is identified by its index in that list:
 //
 //     arrival index    0      1      2      3      4
 //     record           n2#1   n1#2   n1#1   n1#2   n2#2        n1#2 is member n1's event with sequence number 2
@@ -18,9 +18,9 @@ import Identifiers
 import Trace
 
 /// Where each collected record goes in the history.
-struct LaneLayout {
+struct BootLayout {
     /// Sorted by member, then by boot.
-    private(set) var lanes: [Lane] = []
+    private(set) var boots: [Boot] = []
 
     // Each event's arrival index, sequence number and kind.
     private(set) var arrivals: [Int32] = []
@@ -35,14 +35,14 @@ struct LaneLayout {
     /// Lays out the records, and adds any contradictions and gaps to their problems. `isExcerpt` means that only part
     /// of the traces was read.
     init(_ records: inout CollectedRecords, isExcerpt: Bool) {
-        groupIntoLanes(&records)
+        groupIntoBoots(&records)
         sequences = arrivals.map { records.sequence(at: $0) }
         kinds = arrivals.map { records.kinds[Int($0)] }
 
         eventsByArrival = Array(repeating: -1, count: records.count)
         for (event, arrival) in arrivals.enumerated() { eventsByArrival[Int(arrival)] = Int32(event) }
 
-        for lane in lanes { reportGaps(in: lane, to: &records, isExcerpt: isExcerpt) }
+        for boot in boots { reportGaps(in: boot, to: &records, isExcerpt: isExcerpt) }
     }
 
     /// The event that a record became, or nil if it was dropped as a duplicate.
@@ -51,32 +51,32 @@ struct LaneLayout {
         return event < 0 ? nil : Int(event)
     }
 
-    /// Fills in `lanes` and `arrivals`.
-    private mutating func groupIntoLanes(_ records: inout CollectedRecords) {
+    /// Fills in `boots` and `arrivals`.
+    private mutating func groupIntoBoots(_ records: inout CollectedRecords) {
         let origins = records.origins
         var arrivalsByOrigin = [[Int32]](repeating: [], count: origins.count)
         for arrival in 0..<records.count {
             arrivalsByOrigin[Int(records.originIndexes[arrival])].append(Int32(arrival))
         }
 
-        let laneOrder = origins.indices.sorted { left, right in
+        let bootOrder = origins.indices.sorted { left, right in
             (origins[left].member, origins[left].epoch) < (origins[right].member, origins[right].epoch)
         }
         arrivals.reserveCapacity(records.count)
-        for originIndex in laneOrder {
+        for originIndex in bootOrder {
             // Take the list out of the table, so that it can be sorted in place and freed afterward.
-            var laneArrivals = arrivalsByOrigin[originIndex]
+            var bootArrivals = arrivalsByOrigin[originIndex]
             arrivalsByOrigin[originIndex] = []
-            Self.sortAndDeduplicate(&laneArrivals, in: &records)
+            Self.sortAndDeduplicate(&bootArrivals, in: &records)
 
             let origin = origins[originIndex]
             let firstEvent = arrivals.count
-            arrivals += laneArrivals
-            lanes.append(Lane(member: origin.member, epoch: origin.epoch, events: firstEvent..<arrivals.count))
+            arrivals += bootArrivals
+            boots.append(Boot(member: origin.member, epoch: origin.epoch, events: firstEvent..<arrivals.count))
         }
     }
 
-    /// Sorts one lane's records by sequence number. If several have the same number, the first to arrive is kept.
+    /// Sorts one boot's records by sequence number. If several have the same number, the first to arrive is kept.
     private static func sortAndDeduplicate(_ arrivals: inout [Int32], in records: inout CollectedRecords) {
         let isInOrder = zip(arrivals, arrivals.dropFirst()).allSatisfy { earlier, later in
             records.sequence(at: earlier) < records.sequence(at: later)
@@ -99,10 +99,10 @@ struct LaneLayout {
         arrivals = unique
     }
 
-    /// Reports each range of sequence numbers that a lane has lost.
-    private func reportGaps(in lane: Lane, to records: inout CollectedRecords, isExcerpt: Bool) {
+    /// Reports each range of sequence numbers that a boot has lost.
+    private func reportGaps(in boot: Boot, to records: inout CollectedRecords, isExcerpt: Bool) {
         var expected: UInt64 = 1
-        for event in lane.events {
+        for event in boot.events {
             // A `gap` event stands in for lost events, and has the number of the last one. Any other jump in the
             // numbers is a loss too, unless we're reading an excerpt or idle events were removed on purpose.
             let isGapEvent = kinds[event] == Gap.kind.number

@@ -1,26 +1,26 @@
-// RequestFacts.swift: records each client request's path through the cluster for the replay page.
+// RequestRows.swift: records the events of each client request for the replay page.
 //
-// When the user picks a read or write, the page shows the steps that belong to it and a latency breakdown: how long it
+// When the user picks a read or write, the page shows the events that belong to it and a latency breakdown: how long it
 // spent on the network, in fsync and so on. We get both by following the request from its arrival to its reply.
 // An event, such as an arrival, is identified by its index in the history.
 //
 // COST     Following one request means reading thousands of later events. So for a busy cluster, we only follow the
 //          slowest requests and an evenly spaced sample. The others just get their arrival and reply, and the page
 //          says how to make a replay that follows them.
-// READ NEXT  QuestionFacts.swift
+// READ NEXT  QuestionRows.swift
 
 import Diagrams
 import Identifiers
 import Trace
 import TraceModel
 
-/// Collects the facts for the page's request view.
-struct RequestFacts: Sendable {
+/// Collects the rows for the page's request view.
+struct RequestRows: Sendable {
     /// The maximum number of requests to follow.
     private static let followLimit = 2000
 
-    private var requests = FactTable()
-    private var latencySegments = FactTable()
+    private var requests = Table()
+    private var latencySegments = Table()
 
     var tables: [NamedTable] { [NamedTable("requests", requests), NamedTable("latencyPhases", latencySegments)] }
 
@@ -58,45 +58,45 @@ struct RequestFacts: Sendable {
         return Set(slowest + sample)
     }
 
-    /// Adds a fact that lasts from the request's arrival through its last step, and one per segment of its latency.
+    /// Adds a row that lasts from the request's arrival through its last event, and one per segment of its latency.
     private mutating func addRequest(_ arrival: Int, reply: Int?, isFollowed: Bool, _ context: ReplayContext) {
         let history = context.history
-        guard let request = history.request(at: arrival), let arrivalStep = context.step(of: arrival) else { return }
+        guard let request = history.request(at: arrival), let arrivalEvent = context.number(of: arrival) else { return }
 
         // Follow the request to find its events and its latency breakdown (the waterfall).
         var events: [Int?] = []
         var waterfall: Waterfall?
-        if isFollowed, request.isRead, let path = history.readPath(from: arrival) {
-            events = Self.events(of: path, in: history)
-            waterfall = Waterfall(path, in: history)
-        } else if isFollowed, let path = history.writePath(from: arrival) {
-            events = Self.events(of: path)
-            waterfall = Waterfall(path, in: history, context.names)
+        if isFollowed, request.isRead, let found = history.readEvents(from: arrival) {
+            events = Self.events(of: found, in: history)
+            waterfall = Waterfall(found, in: history)
+        } else if isFollowed, let found = history.writeEvents(from: arrival) {
+            events = Self.events(of: found)
+            waterfall = Waterfall(found, in: history, context.names)
         }
 
-        let steps = Set((events + [arrival, reply]).compactMap(context.step)).sorted()
-        let until = (steps.last ?? arrivalStep) + 1
+        let numbers = Set((events + [arrival, reply]).compactMap(context.number)).sorted()
+        let until = (numbers.last ?? arrivalEvent) + 1
         let latency = waterfall?.total ?? 0
         requests.add(
-            from: arrivalStep, until: until,
+            from: arrivalEvent, until: until,
             [
-                "member": FactValue(context.column(of: history.member(at: arrival))),
-                "number": FactValue(Int(clamping: history.sequences[arrival])),
+                "member": Cell(context.column(of: history.member(at: arrival))),
+                "number": Cell(Int(clamping: history.sequences[arrival])),
                 "command": .text(context.narrator.command(request)),
                 "key": .text(ReplayContext.text(ofKey: request.key)),
-                "hasAllSteps": FactValue(isFollowed),
-                "steps": .list(steps),
-                "replyStep": FactValue(context.step(of: reply)),
+                "hasAllEvents": Cell(isFollowed),
+                "events": .list(numbers),
+                "replyEvent": Cell(context.number(of: reply)),
                 "latency": .text(latency > 0 ? Waterfall.formatDuration(latency) : ""),
             ])
-        if let waterfall, latency > 0 { addSegments(of: waterfall, from: arrivalStep, until: until) }
+        if let waterfall, latency > 0 { addSegments(of: waterfall, from: arrivalEvent, until: until) }
     }
 
-    /// The page matches these facts to their request by the step at which they start.
-    private mutating func addSegments(of waterfall: Waterfall, from arrivalStep: Int, until: Int) {
+    /// The page matches these rows to their request by the event at which they start.
+    private mutating func addSegments(of waterfall: Waterfall, from arrivalEvent: Int, until: Int) {
         for segment in waterfall.segments {
             latencySegments.add(
-                from: arrivalStep, until: until,
+                from: arrivalEvent, until: until,
                 [
                     "name": .text(segment.name),
                     "nanoseconds": .number(segment.nanoseconds),
@@ -106,19 +106,21 @@ struct RequestFacts: Sendable {
         }
     }
 
-    /// The events in which a write is proposed, replicated and applied, with nil for stages that aren't in the trace.
-    private static func events(of path: WritePath) -> [Int?] {
-        let mainEvents = [path.proposed, path.appended, path.issued, path.synced, path.overwritten, path.committed]
-        let followerEvents = path.followers.flatMap { [$0.sent, $0.received, $0.issued, $0.synced, $0.replyReceived] }
-        let storeEvents = (path.written + path.watchNotifications).map(Optional.some)
-        return mainEvents + followerEvents + storeEvents + [path.applied, path.flushed]
+    /// The events in which a write is proposed, replicated and applied, with nil for those that aren't in the trace.
+    private static func events(of found: WriteEvents) -> [Int?] {
+        let mainEvents = [
+            found.proposed, found.appended, found.issued, found.synced, found.overwritten, found.committed,
+        ]
+        let followerEvents = found.followers.flatMap { [$0.sent, $0.received, $0.issued, $0.synced, $0.replyReceived] }
+        let storeEvents = (found.written + found.watchNotifications).map(Optional.some)
+        return mainEvents + followerEvents + storeEvents + [found.applied, found.flushed]
     }
 
     /// The events in which a read is confirmed and served, including both ends of each message.
-    private static func events(of path: ReadPath, in history: CausalHistory) -> [Int?] {
+    private static func events(of found: ReadEvents, in history: CausalHistory) -> [Int?] {
         let mainEvents = [
-            path.roundStarted, path.roundConfirmed, path.indexKnown, path.caughtUp, path.evaluated, path.flushed,
+            found.roundStarted, found.roundConfirmed, found.indexKnown, found.caughtUp, found.evaluated, found.flushed,
         ]
-        return mainEvents + path.messages.flatMap { [$0, history.partner(of: $0)] }
+        return mainEvents + found.messages.flatMap { [$0, history.partner(of: $0)] }
     }
 }

@@ -1,15 +1,16 @@
-// Phase.swift: the state of every member during a period in which none of them changes.
+// ClusterState.swift: the state of every member during a period in which none of them changes.
 //
-// The timeline divides a run into phases, starting a new one whenever a member changes its role, crashes, loses a link
-// and so on. Because nothing changes within a phase, questions about the whole cluster have a single answer in it: who
-// the leader is, who is partitioned, and whether writes can succeed. MemberIntervals.swift builds the phases.
+// The timeline divides a run into cluster states, starting a new one whenever a member changes its role, crashes, loses
+// a link and so on. Because nothing changes within a cluster state, questions about the whole cluster have a single
+// answer in it: who the leader is, who is partitioned, and whether writes can succeed. MemberIntervals.swift builds the
+// cluster states.
 //
 // READ NEXT  TraceGaps.swift
 
 package import Identifiers
 package import Trace
 
-/// One member's process state, Raft role and faults during a phase.
+/// One member's process state, Raft role and faults during a cluster state.
 package struct MemberState: Hashable, Sendable {
     /// What we know about the member's process.
     package enum Presence: Sendable {
@@ -35,8 +36,8 @@ package struct MemberState: Hashable, Sendable {
     package var isInferred = false
     /// What the members' observations show to be wrong with it, unless one of the injected faults below explains them.
     package var impairment: Impairment?
-    /// Whether the previous phase's impairment is known to be over. An impairment can also disappear just because the
-    /// member that reported it went down.
+    /// Whether the previous cluster state's impairment is known to be over. An impairment can also disappear just
+    /// because the member that reported it went down.
     package var hasRecovered = false
     /// The peers that fault injection has cut it off from.
     package var unreachable: [MemberID] = []
@@ -57,7 +58,7 @@ package struct MemberState: Hashable, Sendable {
 }
 
 /// The whole cluster during a period in which no member's state changes.
-package struct Phase: Hashable, Sendable {
+package struct ClusterState: Hashable, Sendable {
     package var members: [MemberID: MemberState] = [:]
     /// Why no write could succeed, if the evidence shows that none could.
     package var outage: Outage?

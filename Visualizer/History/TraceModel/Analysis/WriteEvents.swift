@@ -1,4 +1,4 @@
-// WritePath.swift: the steps of one write, from the client's request to the response.
+// WriteEvents.swift: the events of one write, from the client's request to the response.
 //
 // The leader turns a write into a Raft log entry, then saves it to its write-ahead log (WAL) and replicates it in
 // parallel. Once a quorum has the entry on disk, it's committed, and the leader applies it and replies:
@@ -7,20 +7,20 @@
 //     received -> appended -+                              +-> committed -> applied -> replied -> flushed
 //                           '-> followers acknowledge -----'
 //
-// A `WritePath` records which trace event marks each step, so that diagrams can show where the time went or where the
-// write got stuck. `WritePathBuilder` finds the steps on the member that the client contacted. This file then adds the
+// `WriteEvents` records where each of these is in the trace, so that diagrams can show where the time went or where the
+// write got stuck. `WriteEventFinder` finds the events on the member that the client contacted. This file then adds the
 // followers, and works out which of the parallel branches the commit was waiting for.
 //
-// READ NEXT  FollowerPath.swift
+// READ NEXT  FollowerEvents.swift
 
 package import Identifiers
 package import Trace
 
-/// One write, as seen by the member that the client contacted. Each step is an event's index in the history, or nil if
-/// the trace doesn't contain that step.
-package struct WritePath: Hashable, Sendable {
-    /// The lane (one boot of one member) in which the request arrived.
-    package let lane: Int
+/// One write, as seen by the member that the client contacted. Each event is an index into the history, or nil if the
+/// trace doesn't have it.
+package struct WriteEvents: Hashable, Sendable {
+    /// The boot in which the request arrived.
+    package let boot: Int
     package let received: Int
     package let request: RequestReceived
 
@@ -73,10 +73,10 @@ package struct WritePath: Hashable, Sendable {
     package internal(set) var pagesDurable: Int?
 
     /// How the entry was replicated to each follower.
-    package internal(set) var followers: [FollowerPath] = []
+    package internal(set) var followers: [FollowerEvents] = []
 
     /// The follower whose acknowledgment completed the quorum. Nil if the leader's own fsync did, or nothing did.
-    package var decidingFollower: FollowerPath? {
+    package var decidingFollower: FollowerEvents? {
         followers.first { $0.replyReceived != nil && $0.replyReceived == quorumReached }
     }
 
@@ -89,57 +89,57 @@ package struct WritePath: Hashable, Sendable {
 
 extension CausalHistory {
     /// Follows the write that arrived at the event `received`. Returns nil if that isn't a `request-received`.
-    package func writePath(from received: Int) -> WritePath? {
+    package func writeEvents(from received: Int) -> WriteEvents? {
         let arrival = record(at: received)
         guard case .requestReceived(let request) = arrival.event else { return nil }
 
-        var path = WritePath(lane: lane(of: received), received: received, request: request)
-        findLocalSteps(&path, requestNumber: arrival.sequence)
-        if let applied = path.applied {
+        var write = WriteEvents(boot: boot(of: received), received: received, request: request)
+        findLocalSteps(&write, requestNumber: arrival.sequence)
+        if let applied = write.applied {
             let entry = appliedEntry(at: applied)
-            path.comparisons = entry.comparisons
-            path.branchChosen = entry.decision
+            write.comparisons = entry.comparisons
+            write.branchChosen = entry.decision
         }
-        findQuorum(&path)
-        return path
+        findQuorum(&write)
+        return write
     }
 
-    /// Fills in the steps that happened on the contacted member.
-    private func findLocalSteps(_ path: inout WritePath, requestNumber: EventSequence) {
-        var builder = WritePathBuilder(path, requestNumber: requestNumber)
-        for event in events(after: path.received, limit: .max) {
-            guard let content = requestPathEvent(at: event) else { continue }
-            builder.process(content, at: event)
-            guard builder.path.flushed != nil else { continue }
+    /// Fills in the events that happened on the contacted member.
+    private func findLocalSteps(_ write: inout WriteEvents, requestNumber: EventSequence) {
+        var finder = WriteEventFinder(write, requestNumber: requestNumber)
+        for event in events(after: write.received, limit: .max) {
+            guard let content = requestEvent(at: event) else { continue }
+            finder.process(content, at: event)
+            guard finder.found.flushed != nil else { continue }
 
             // The response is out, but keep going until the write reaches the database file, if it ever will.
-            let wasNeverProposed = builder.path.rejected != nil && builder.path.proposed == nil
-            let isPastLimit = event - path.received > PathSearchLimit.diskWrite
-            if wasNeverProposed || builder.path.pagesDurable != nil || isPastLimit { break }
+            let wasNeverProposed = finder.found.rejected != nil && finder.found.proposed == nil
+            let isPastLimit = event - write.received > RequestSearchLimit.diskWrite
+            if wasNeverProposed || finder.found.pagesDurable != nil || isPastLimit { break }
         }
-        path = builder.path
+        write = finder.found
     }
 
     /// Fills in what the followers did, and which copies of the entry counted toward the commit.
-    func findQuorum(_ path: inout WritePath) {
-        if path.index != .zero, let appended = path.appended ?? path.proposed {
-            path.followers = followerPaths(of: path, appendedAt: appended)
+    func findQuorum(_ write: inout WriteEvents) {
+        if write.index != .zero, let appended = write.appended ?? write.proposed {
+            write.followers = followerEvents(of: write, appendedAt: appended)
         }
-        guard let committed = path.committed else { return }
+        guard let committed = write.committed else { return }
 
         // The leader commits as soon as it has a quorum, so the last fsync or acknowledgment before the commit is the
         // one it was waiting for. Anything later didn't add to the client's latency.
-        var confirmations = path.followers.compactMap(\.replyReceived)
-        if let synced = path.synced { confirmations.append(synced) }
-        path.quorumReached = confirmations.filter { $0 < committed }.max()
-        path.holders = membersKnownToStore(path, before: committed)
+        var confirmations = write.followers.compactMap(\.replyReceived)
+        if let synced = write.synced { confirmations.append(synced) }
+        write.quorumReached = confirmations.filter { $0 < committed }.max()
+        write.holders = membersKnownToStore(write, before: committed)
     }
 
     /// The members that the leader knew had the entry on disk before `event`, which is one of the leader's own events.
-    func membersKnownToStore(_ path: WritePath, before event: Int) -> [MemberID] {
+    func membersKnownToStore(_ write: WriteEvents, before event: Int) -> [MemberID] {
         var members: [MemberID] = []
-        if let synced = path.synced, synced < event { members.append(lanes[path.lane].member) }
-        for follower in path.followers {
+        if let synced = write.synced, synced < event { members.append(boots[write.boot].member) }
+        for follower in write.followers {
             if let reply = follower.replyReceived, reply < event { members.append(follower.member) }
         }
         return members
@@ -147,8 +147,8 @@ extension CausalHistory {
 
     /// Whether the traces show how the write ended on every follower it was sent to. Followers that are paused or have
     /// no trace don't count.
-    package func isComplete(_ path: WritePath) -> Bool {
-        path.followers.allSatisfy { follower in
+    package func isComplete(_ write: WriteEvents) -> Bool {
+        write.followers.allSatisfy { follower in
             if isInferred(follower.member) || isWaitingAtPausedReceiver(follower.sent) { return true }
             if follower.received == nil { return message(sentAt: follower.sent)?.delivery != .notRecorded }
             return follower.synced != nil && follower.replyReceived != nil

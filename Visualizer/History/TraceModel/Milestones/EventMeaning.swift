@@ -1,8 +1,8 @@
-// Milestone.swift: classifies events by the part they play in an election, a log repair or a request.
+// EventMeaning.swift: classifies events by the part they play in an election, a log repair or a request.
 //
-// Most of a trace is messages and bookkeeping. A milestone is an event that someone following the cluster would care
-// about. Event kinds alone are too coarse for that: the same role-changed event can report a campaign, an election win
-// or a leader stepping down. `HistoryCursor` attaches a milestone to each such event, so that all views agree.
+// Most of a trace is messages and bookkeeping. We give an event a meaning if someone following the cluster would care
+// about it. Event kinds alone are too coarse for that: the same role-changed event can report a campaign, an election
+// win or a leader stepping down. `HistoryCursor` attaches a meaning to each such event, so that all views agree.
 //
 // `VoteRejection` adds the reason why a candidate didn't get a vote, which we reconstruct from the voter's state.
 //
@@ -12,7 +12,7 @@ package import Identifiers
 package import Trace
 
 /// What a significant event means.
-package enum Milestone: Sendable {
+package enum EventMeaning: Sendable {
     /// A member's process starts.
     case start
     /// The member has recovered its Raft state from disk.
@@ -62,7 +62,7 @@ package enum Milestone: Sendable {
     /// Some events weren't recorded.
     case gap
 
-    /// Classifies an event, given its member's role just before it. Returns nil if the event isn't a milestone.
+    /// Classifies an event, given its member's role just before it. Returns nil if it isn't significant.
     init?(_ event: Event, earlierRole: TraceRole?) {
         switch event {
         case .memberStarted: self = .start
@@ -103,12 +103,12 @@ package enum Milestone: Sendable {
         }
     }
 
-    /// The milestones that report a member's role.
-    package static let roles: [Milestone] = [.preCampaign, .campaign, .elected, .stepDown, .role]
-    /// The milestones for starts, stops and injected faults.
-    package static let disturbances: [Milestone] = [.start, .end, .links, .fault]
-    /// The milestones that show something going wrong.
-    package static let failures: [Milestone] = [
+    /// The events that report a member's role.
+    package static let roles: [EventMeaning] = [.preCampaign, .campaign, .elected, .stepDown, .role]
+    /// Starts, stops and injected faults.
+    package static let disturbances: [EventMeaning] = [.start, .end, .links, .fault]
+    /// The events that show something going wrong.
+    package static let failures: [EventMeaning] = [
         .lostQuorum, .overdueDisk, .truncation, .failedReply, .rejection, .rejectedProposal, .gap,
     ]
 }

@@ -1,14 +1,14 @@
-// FactTable.swift: stores how a cluster's state changes over the steps of a replay.
+// Table.swift: stores how a cluster's state changes over the events of a replay.
 //
-// The replay page can jump to any step, but a copy of the whole state for each step would be far too large. So we store
-// facts instead. A fact is a table row that holds for a range of steps, like these about a member's role:
+// The replay page can jump to any event, but a copy of the whole state for each event would be far too large. So we
+// store tables instead. Each row of a table holds for a range of events, like these about a member's role:
 //
-//     startStep  endStep  member  role       term
-//            12       40       0  follower      1   each fact ends when the next one about this member starts
-//            40       57       0  candidate     2
-//            57        -       0  leader        2   this one still holds at the end
+//     startEvent  endEvent  member  role       term
+//             12        40       0  follower      1   each row ends when the next one about this member starts
+//             40        57       0  candidate     2
+//             57         -       0  leader        2   this one still holds at the end
 //
-// Since every table has this form, one function can split them into chapters and one decoder (ChapterFacts.js) can read
+// Since every table has this form, one function can split them into chapters and one decoder (ChapterRows.js) can read
 // them. Strings repeat a lot, so a chapter lists each one once and the rows refer to it by index.
 //
 // READ NEXT  Recording.swift
@@ -16,7 +16,7 @@
 package import JSON
 
 /// The value in one cell of a table.
-enum FactValue: Hashable, Sendable {
+enum Cell: Hashable, Sendable {
     case number(Int64)
     case text(String)
     case list([Int])
@@ -31,25 +31,25 @@ enum FactValue: Hashable, Sendable {
     }
 }
 
-/// A list of facts. Every fact must have the same columns in the same order.
-struct FactTable: Sendable {
+/// A list of rows. Every row must have the same columns in the same order.
+struct Table: Sendable {
     private struct Row: Sendable {
-        let startStep: Int
-        /// The first step at which the fact no longer holds.
-        var endStep: Int
-        let cells: [FactValue]
+        let startEvent: Int
+        /// The first event at which the row no longer holds.
+        var endEvent: Int
+        let cells: [Cell]
     }
 
-    /// What a fact is about, such as one entry of one member. At most one fact about a subject holds at a time.
+    /// What a row is about, such as one entry of one member. At most one row about a subject holds at a time.
     struct Subject: Hashable, Sendable {
         let member: Int
-        /// Distinguishes one member's facts in a table, for example by log index or peer.
+        /// Distinguishes one member's rows in a table, for example by log index or peer.
         var item = 0
         /// The second half of a two-part identifier, such as a revision's sub-revision.
         var subitem = 0
     }
 
-    /// The `endStep` of a fact that does not end.
+    /// The `endEvent` of a row that does not end.
     private static let openEnded = Int(Int32.max)
 
     private var columns: [String] = []
@@ -57,32 +57,32 @@ struct FactTable: Sendable {
     /// The index of the row that currently holds for each subject.
     private var openRows: [Subject: Int] = [:]
 
-    /// Adds a fact whose end is known.
-    mutating func add(from startStep: Int, until endStep: Int, _ cells: KeyValuePairs<String, FactValue>) {
+    /// Adds a row whose end is known.
+    mutating func add(from startEvent: Int, until endEvent: Int, _ cells: KeyValuePairs<String, Cell>) {
         if columns.isEmpty { columns = cells.map(\.key) }
-        rows.append(Row(startStep: startStep, endStep: endStep, cells: cells.map(\.value)))
+        rows.append(Row(startEvent: startEvent, endEvent: endEvent, cells: cells.map(\.value)))
     }
 
-    /// Records a fact that holds from `step` on, and ends the subject's previous one. Does nothing if they're equal.
-    mutating func set(_ subject: Subject, at step: Int, _ cells: KeyValuePairs<String, FactValue>) {
+    /// Records a row that holds from this event on, and ends the subject's previous one. Does nothing if they're equal.
+    mutating func set(_ subject: Subject, at number: Int, _ cells: KeyValuePairs<String, Cell>) {
         if let row = openRows[subject], rows[row].cells.elementsEqual(cells.lazy.map(\.value)) { return }
-        end(subject, at: step)
+        end(subject, at: number)
         openRows[subject] = rows.count
-        add(from: step, until: Self.openEnded, cells)
+        add(from: number, until: Self.openEnded, cells)
     }
 
-    /// Ends the subject's current fact, if it has one.
-    mutating func end(_ subject: Subject, at step: Int) {
-        if let row = openRows.removeValue(forKey: subject) { rows[row].endStep = step }
+    /// Ends the subject's current row, if it has one.
+    mutating func end(_ subject: Subject, at number: Int) {
+        if let row = openRows.removeValue(forKey: subject) { rows[row].endEvent = number }
     }
 
-    /// Ends all of a member's current facts, or only those that `shouldEnd` selects.
-    mutating func end(of member: Int, at step: Int, where shouldEnd: (Subject) -> Bool = { _ in true }) {
-        for subject in openRows.keys.filter({ $0.member == member && shouldEnd($0) }) { end(subject, at: step) }
+    /// Ends all of a member's current rows, or only those that `shouldEnd` selects.
+    mutating func end(of member: Int, at number: Int, where shouldEnd: (Subject) -> Bool = { _ in true }) {
+        for subject in openRows.keys.filter({ $0.member == member && shouldEnd($0) }) { end(subject, at: number) }
     }
 
-    /// Writes the facts that hold during any of these steps.
-    func write(_ steps: Range<Int>, to json: inout JSONWriter, _ strings: inout StringTable) {
+    /// Writes the rows that hold during any of these events.
+    func write(_ events: Range<Int>, to json: inout JSONWriter, _ strings: inout StringTable) {
         // Tell the page which columns hold string indexes. All rows have the same types, so the first one will do.
         var textColumns: [String] = []
         for (column, value) in zip(columns, rows.first?.cells ?? []) {
@@ -90,14 +90,14 @@ struct FactTable: Sendable {
         }
 
         json.beginObject()
-        json.field("columns", texts: ["startStep", "endStep"] + columns)
+        json.field("columns", texts: ["startEvent", "endEvent"] + columns)
         json.field("textColumns", texts: textColumns)
         json.key("rows")
         json.beginArray()
-        for row in rows where row.startStep < steps.upperBound && row.endStep > steps.lowerBound {
+        for row in rows where row.startEvent < events.upperBound && row.endEvent > events.lowerBound {
             json.beginArray()
-            json.number(row.startStep)
-            json.number(row.endStep)
+            json.number(row.startEvent)
+            json.number(row.endEvent)
             for cell in row.cells {
                 if case .text(let text) = cell { json.number(strings.index(of: text)) } else { json.cell(cell) }
             }
@@ -111,11 +111,11 @@ struct FactTable: Sendable {
 /// A table and the name by which the page looks it up.
 struct NamedTable {
     let name: String
-    let facts: FactTable
+    let rows: Table
 
-    init(_ name: String, _ facts: FactTable) {
+    init(_ name: String, _ rows: Table) {
         self.name = name
-        self.facts = facts
+        self.rows = rows
     }
 }
 
@@ -135,7 +135,7 @@ struct StringTable {
 
 /// Shorthands for writing an object's fields.
 extension JSONWriter {
-    mutating func cell(_ cell: FactValue) {
+    mutating func cell(_ cell: Cell) {
         switch cell {
         case .number(let value): number(value)
         case .text(let text): string(text)
@@ -146,12 +146,12 @@ extension JSONWriter {
         }
     }
 
-    mutating func field(_ name: StaticString, _ value: FactValue) {
+    mutating func field(_ name: StaticString, _ value: Cell) {
         key(name)
         cell(value)
     }
 
-    package mutating func field(_ name: StaticString, _ value: Int) { field(name, FactValue(value)) }
+    package mutating func field(_ name: StaticString, _ value: Int) { field(name, Cell(value)) }
     package mutating func field(_ name: StaticString, _ value: String) { field(name, .text(value)) }
 
     /// Writes an array with one object per item. `write` supplies each object's fields.
