@@ -245,7 +245,7 @@ _page_start() {
     done
     _page_leave_labs
     export PATH=$_page_binaries:${PATH#"$_page_binaries:"}
-    builtin cd -P "$(mktemp -d --suffix=.page)" || return # labs/started.py recognizes this name, and keeps labs out of here.
+    builtin cd -P "$(mktemp -d --suffix=.page)" || return # engine/started.py recognizes this name, and keeps labs out of here.
     _page_directory=$PWD
     declare -p PATH _page_binaries >.shell
     touch .entered

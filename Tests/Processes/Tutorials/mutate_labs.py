@@ -21,10 +21,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[3]
-sys.path.append(str(CHECKOUT / "Tutorials/scripts"))
+sys.path.extend([str(CHECKOUT / "Tutorials/scripts"), str(CHECKOUT / "Tutorials/labs")])
 
 from book import excerpts
-from labs.source import exercise, package, scripts
+from engine.source import exercise, package, scripts
 
 #: A Swift file that we add to each mutated module. It reads the active mutant's number, where 0 means none.
 SWITCH = """import Glibc

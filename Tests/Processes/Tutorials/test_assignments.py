@@ -22,9 +22,9 @@ from tutorials import TUTORIALS, output, run
 from harness.servers import PROGRAMS, RELEASES, at_end, free_ports, program, work_directory
 
 # Import the labs package without leaving changes in the environment or the module search path.
-with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
-    from labs import assignments, wait_for
-    from labs.assignments import snapshot
+with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "labs"), *sys.path]):
+    from engine import assignments, wait_for
+    from engine.assignments import snapshot
 
 SEED = hashlib.sha256(b"only for tests").digest()
 ANNA = "Anna Müller"

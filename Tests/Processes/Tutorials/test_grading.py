@@ -31,9 +31,9 @@ from harness.servers import BUILT, CHECKOUT, Server, program, work_directory
 from harness.ui.cluster_page import ClusterPage
 
 # Import the labs package without leaving changes in the environment or the module search path.
-with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
-    from labs import assignments
-    from labs.grading import sandbox, scoring, submission
+with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "labs"), *sys.path]):
+    from engine import assignments
+    from engine.grading import sandbox, scoring, submission
 
 LABS = TUTORIALS / "labs/labs"
 PAGE = os.environ.get("ETCD_PAGE", f"{CHECKOUT}/Visualizer/Pictures/cluster.html")
@@ -448,7 +448,7 @@ def exam_without_a_sandbox(directory):
 
 
 def test_the_grader_gets_the_rule_seed_and_cost_from_the_examiner(monkeypatch):
-    monkeypatch.setattr("labs.config.PROGRAMS", BUILT)
+    monkeypatch.setattr("engine.config.PROGRAMS", BUILT)
     failed = exam_without_a_sandbox(student("untouched")).score_stage(1)
     assert failed.rule.startswith("Simulation-C6")
     assert "there is no leader" in failed.report and "examiner --stage 1 --seed 0" in failed.report

@@ -16,8 +16,8 @@ from harness.members import wait_for
 from harness.servers import BUILT, Server, free_ports, program, work_directory
 
 # Import the labs package without leaving changes in the environment or the module search path.
-with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
-    from labs import Lab, diagram, events, workspace
+with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "labs"), *sys.path]):
+    from engine import Lab, diagram, events, workspace
 
 #: Events that the first test causes, by the remark that marks each one in its diagram.
 SELECTORS = {
@@ -37,7 +37,7 @@ SELECTORS = {
 
 @pytest.fixture
 def lab(monkeypatch):
-    monkeypatch.setattr("labs.config.PROGRAMS", BUILT)
+    monkeypatch.setattr("engine.config.PROGRAMS", BUILT)
     directory = f"{work_directory()}/lab"
     workspace.initialize(directory, "mvcc-and-watch", "anna")
     return Lab(directory)

@@ -17,7 +17,7 @@ from tutorials import TUTORIALS, output, run
 from harness.servers import at_end, work_directory
 
 LABS = TUTORIALS / "labs/labs"
-PACKAGE = TUTORIALS / "scripts/labs"
+PACKAGE = TUTORIALS / "labs/engine"
 #: This lab needs no servers, so it starts quickly.
 NAME = "linearizable-or-not"
 
@@ -57,6 +57,7 @@ def test_bad_arguments_are_reported_and_change_nothing(lab):
         f"start {NAME} --student=ben": "belongs to anna",
         "reset": "add --yes",
         "test nothing": "no lab named `nothing`",
+        "start engine": "no lab named `engine`",
         "member kill n9": "no member named `n9`",
         "tool versions": "no tool named `versions`",
         "run task.md": "only works in a source lab",
@@ -145,7 +146,7 @@ def test_the_package_has_no_import_cycles():
         module: {name if name in files else name.rpartition(".")[0] for name in imported_modules(path)}
         for module, path in files.items()
     }
-    assert "labs.commands" in graph["labs.cli"]
+    assert "engine.commands" in graph["engine.cli"]
     # This raises CycleError if there's a cycle.
     graphlib.TopologicalSorter(graph).prepare()
 

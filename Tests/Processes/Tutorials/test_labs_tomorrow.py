@@ -285,9 +285,9 @@ def test_a_new_failure_does_not_overwrite_a_script_that_the_student_edited(home)
     output(LABS, "start", NAME, folder=home)
     lab = home / NAME
     # Going through `labs check` would mean compiling a source lab.
-    save = "import sys, labs.source.report as report; report.save_script(report.labs.Lab('.'), sys.argv[1])"
+    save = "import sys, engine.source.report as report; report.save_script(report.engine.Lab('.'), sys.argv[1])"
     for script, edit in ("first", None), ("second", "mine"), ("third", "also mine"), ("fourth", None):
-        output(sys.executable, "-c", save, script, folder=lab, PYTHONPATH=str(TUTORIALS / "scripts"))
+        output(sys.executable, "-c", save, script, folder=lab, PYTHONPATH=str(TUTORIALS / "labs"))
         if edit:
             (lab / "failure.txt").write_text(edit)
     assert sorted(file.read_text() for file in lab.glob("failure*.txt")) == ["also mine", "fourth", "mine"]

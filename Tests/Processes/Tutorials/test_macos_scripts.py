@@ -122,9 +122,9 @@ def test_a_page_finds_and_stops_its_processes(tmp_path):
 
 
 def test_a_lab_recognizes_its_processes(tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(TUTORIALS / "scripts")
-    monkeypatch.setenv("ETCD_PROGRAMS", BUILT)  # Importing labs removes it, so have it restored afterward.
-    from labs.system import runs_in
+    monkeypatch.syspath_prepend(TUTORIALS / "labs")
+    monkeypatch.setenv("ETCD_PROGRAMS", BUILT)  # Importing engine removes it, so have it restored afterward.
+    from engine.system import runs_in
 
     monkeypatch.setattr(sys, "platform", "darwin")
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tmp_path) as process:

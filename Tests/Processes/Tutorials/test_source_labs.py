@@ -18,8 +18,8 @@ from harness.servers import at_end, work_directory
 LABS = TUTORIALS / "labs/labs"
 #: Creates every version of the source that `labs test` would build.
 CUT_ALL_CASES = """import pathlib, sys
-sys.path[0] = str(pathlib.Path(sys.argv[1]).parents[1] / "scripts")
-from labs import Lab, catalog
+sys.path[0] = str(pathlib.Path(sys.argv[1]).parent)
+from engine import Lab, catalog
 lab = catalog.find(Lab(".").name)
 cases = list(lab.cases())
 assert not any(lab.stray_edit(case.files) for case in cases), "a case edits code outside the task"
@@ -29,12 +29,12 @@ print(len(versions))"""
 #: Prints the first edit outside the task that the lab finds in the current directory.
 STRAY_EDIT = """import sys
 sys.path[0] = sys.argv[1]
-from labs.source import exercise, package
+from engine.source import exercise, package
 print(exercise.Exercise(sys.argv[2]).stray_edit(package.read(".", "Sources")))"""
 #: Prints a source file as a lab hands it out.
 WITHOUT_FLAWS = """import sys
 sys.path[0] = sys.argv[1]
-from labs.source import package
+from engine.source import package
 print(package.without_flaws(sys.argv[2], open(sys.argv[2]).read()))"""
 
 
@@ -68,7 +68,7 @@ def test_an_exercise_fits_the_source_and_its_chapter(name):
         for file in lab.rglob("*.swift")
         if re.search(r"[Ff]lawed|flaws\.contains|= Flaws\(", file.read_text())
     ] == []
-    with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
+    with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "labs"), *sys.path]):
         definition = runpy.run_path(str(TUTORIALS / f"labs/source/exercises/{name}.py"))
     for path, spoilers in definition.get("SPOILERS", {}).items():
         for words in spoilers:
@@ -86,7 +86,7 @@ def test_an_exercise_fits_the_source_and_its_chapter(name):
 
 def test_a_labs_traces_say_that_its_code_is_modified():
     startup = TUTORIALS.parent / "Sources/Member/Member/MemberStartup.swift"
-    assert "modified: true" in output(sys.executable, "-c", WITHOUT_FLAWS, str(TUTORIALS / "scripts"), str(startup))
+    assert "modified: true" in output(sys.executable, "-c", WITHOUT_FLAWS, str(TUTORIALS / "labs"), str(startup))
 
 
 @pytest.mark.compilers
@@ -111,7 +111,7 @@ def edit(lab, name, old, new):
 def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(replacement, is_stray):
     lab = start_lab("bug-lost-write")
     edit(lab, "Proposals.swift", "(guard !entries.isEmpty else {) return }", replacement)
-    stray_edit = output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", lab.name, folder=lab)
+    stray_edit = output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "labs", lab.name, folder=lab)
     assert ("Proposals.swift" in stray_edit) == is_stray
 
 
@@ -125,7 +125,7 @@ def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(repl
 def test_a_bug_lab_rejects_a_guard_added_to_one_caller_and_says_where_to_edit(name, file, call_site, function):
     lab = start_lab(name)
     edit(lab, file, call_site, r"guard isSafe else { return }\n\g<0>")
-    assert file in output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", name, folder=lab)
+    assert file in output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "labs", name, folder=lab)
     assert "not in its callers" in (lab / "task.md").read_text()
     hints = [output(LABS, "hint", folder=lab) for _ in range(3)]
     assert function in hints[-1]

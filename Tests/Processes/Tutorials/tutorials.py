@@ -12,7 +12,7 @@ TUTORIALS = Path(CHECKOUT, "Tutorials")
 BOOK = TUTORIALS / "scripts/book"
 #: The pages of the book, except the tasks of the labs and of the course.
 PAGES = sorted(str(page.relative_to(TUTORIALS)) for pattern in ("*.md", "*/*.md") for page in TUTORIALS.glob(pattern))
-LABS = sorted(file.parent.name for file in TUTORIALS.glob("labs/*/lab.py"))
+LABS = sorted({file.parent.name for file in TUTORIALS.glob("labs/*/lab.py")} - {"engine"})
 SOURCE_LABS = sorted(file.stem for file in TUTORIALS.glob("labs/source/exercises/*.py"))
 
 

@@ -6,8 +6,8 @@ from the keys alone which state the members serve: the one before the accident, 
 
 import os
 
-import labs
-from labs import Mistake, events, server_log
+import engine
+from engine import Mistake, events, server_log
 
 HINTS = [
     "A backup is a snapshot of one member: `ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db`. Save it before "
@@ -209,4 +209,4 @@ def check_orders(lab, expected):
         lab.check_keys_kept(expected, name, REMEDY)
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -7,8 +7,8 @@ then the server's flags, and finally connects both with and without a client cer
 import os
 import subprocess
 
-import labs
-from labs import Mistake, events
+import engine
+from engine import Mistake, events
 
 HINTS = [
     "Creating a certificate takes two commands. `openssl req -newkey rsa:2048 -nodes -subj /CN=n1 -keyout server.key "
@@ -31,10 +31,10 @@ OPENSSL_ADDRESS_MATCHES = "does match"
 
 
 def start(lab, rng):
-    openssl = labs.program("openssl")
+    openssl = engine.program("openssl")
     address = f"127.0.0.{rng.randrange(10, 250)}"
     lab.create_members(["n1"])
-    port = labs.free_ports(1)[0]
+    port = engine.free_ports(1)[0]
     lab.values.update(address=address, url=f"https://{address}:{port}")
 
     # The check uses its own copy of the CA's certificate, so it notices if the student replaces the CA.
@@ -142,4 +142,4 @@ def check_client_access(lab, url):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -7,7 +7,7 @@ import base64
 import json
 from enum import Enum
 
-from labs import Mistake, node
+from engine import Mistake, node
 
 HINTS = [
     "Use `grep -a` to search a binary file. To generate an encryption key, run `head -c 32 /dev/urandom | base64`.",

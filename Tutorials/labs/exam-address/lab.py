@@ -6,7 +6,7 @@ the two manifests first, and then confirms that kubectl can read a deployment fr
 
 import re
 
-from labs import Mistake, node
+from engine import Mistake, node
 
 HINTS = [
     "`kubectl` talks to the API server. Find its container's ID with `crictl ps -a`. Which address appears in "

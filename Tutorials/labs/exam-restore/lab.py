@@ -5,7 +5,7 @@ The older snapshot and today's cluster have different deployments, which tells t
 
 import re
 
-from labs import Mistake, node
+from engine import Mistake, node
 
 HINTS = [
     "On the node, etcdctl needs --cacert, --cert and --key. You can use etcd's own files in /etc/kubernetes/pki/etcd.",

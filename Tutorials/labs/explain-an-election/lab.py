@@ -12,8 +12,8 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Optional
 
-import labs
-from labs import Mistake, events
+import engine
+from engine import Mistake, events
 
 HINTS = [
     "`etcdctl endpoint status -w table` shows the leader and the term, and `member status` maps endpoints to member "
@@ -291,4 +291,4 @@ def check_votes(old, new, votes):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -8,8 +8,8 @@ import json
 import re
 from dataclasses import dataclass
 
-import labs
-from labs import Mistake, events, server_log
+import engine
+from engine import Mistake, events, server_log
 
 HINTS = [
     "Start by discarding the old values with `etcdctl compaction REVISION`. `etcdctl get /report --keys-only -w "
@@ -59,8 +59,8 @@ def fill_database(lab):
         result = lab.run("etcdctl", "put", "/report", text="x" * REPORT_BYTES)
         return NO_SPACE_ERROR in result.output
 
-    labs.wait_for(is_write_rejected, "the database is full")
-    labs.wait_for(lambda: "NOSPACE" in lab.etcdctl("alarm", "list"), "the NOSPACE alarm is raised")
+    engine.wait_for(is_write_rejected, "the database is full")
+    engine.wait_for(lambda: "NOSPACE" in lab.etcdctl("alarm", "list"), "the NOSPACE alarm is raised")
 
 
 def repair_steps(lab):
@@ -189,4 +189,4 @@ def check_leader_last(defragmentations):
             )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -6,8 +6,8 @@ tells the check that the second part has begun, and lets it tell the old member 
 
 import json
 
-import labs
-from labs import Mistake, node
+import engine
+from engine import Mistake, node
 
 HINTS = [
     "On each node, `crictl ps -a` shows which containers are running, and `journalctl -u kubelet` tells you why one "
@@ -216,7 +216,7 @@ LAB = node.KubernetesLab(
     check,
     TOUR,
     tools=[
-        labs.Tool(
+        engine.Tool(
             "break-a-node",
             "Simulate a disk failure on one node. Works once, after all three nodes have joined.",
             break_a_node,

@@ -13,8 +13,8 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-import labs
-from labs import Mistake, events
+import engine
+from engine import Mistake, events
 
 HINTS = [
     "A lock is a key attached to a lease, and ETCD_LOCK_KEY holds its name. When the lease expires, etcd deletes the "
@@ -83,7 +83,7 @@ def start(lab, rng):
     lab.etcdctl("put", "/balance", str(lab.values["balance"]))
     lab.write("slow", SLOW, executable=True)
     lab.write("deposit", DEPOSIT, executable=True)
-    lab.write(".lab/late/etcdctl", LATE.format(program=shlex.quote(labs.program("etcdctl"))), executable=True)
+    lab.write(".lab/late/etcdctl", LATE.format(program=shlex.quote(engine.program("etcdctl"))), executable=True)
     lab.write(".lab/observed", OBSERVED, executable=True)
     lab.write(".lab/queue", QUEUE, executable=True)
     lab.write(
@@ -242,4 +242,4 @@ def check_expiry_without_other_worker(lab):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -3,8 +3,8 @@
 import json
 from typing import NamedTuple, Optional
 
-import labs
-from labs import Mistake
+import engine
+from engine import Mistake
 
 HINTS = [
     "For each operation, look for a point between its start and end where it could have taken effect.",
@@ -171,4 +171,4 @@ def check(lab):
     return "All five are correct. This project's tests apply the same rule to histories with thousands of operations."
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -7,8 +7,8 @@ import re
 import shutil
 import signal
 
-import labs
-from labs import Mistake, events, server_log
+import engine
+from engine import Mistake, events, server_log
 
 HINTS = [
     "Remove the old member first. Find its ID with `etcdctl member list`, then run `etcdctl member remove ID`.",
@@ -53,11 +53,11 @@ def check(lab):
     prediction = lab.yes_or_no("prediction")
     check_survivors_untouched(lab, lost)
 
-    members = labs.parse_member_list(lab.etcdctl("member", "list"))
+    members = engine.parse_member_list(lab.etcdctl("member", "list"))
     check_old_member_removed(lab, lost, members)
     check_new_member_added(lab, lost, members)
     check_new_member_started(lab, lost, members)
-    labs.check_no_learners(members)
+    engine.check_no_learners(members)
     if lab.missing_keys(lab.secrets["keys"], lost):
         raise Mistake("a member lags behind", f"{lost} doesn't have all the keys yet. Check again in a moment.")
     return f"""{lost} has joined with a new member ID and received all {len(lab.secrets["keys"])} keys from the leader.
@@ -157,7 +157,7 @@ def check_new_member_added(lab, lost, members):
 def check_new_member_started(lab, lost, members):
     # Give the member time to either join or exit. We can't wait for a learner, since `endpoint health` fails on one.
     if not any(member.is_learner for member in members):
-        labs.wait_for(lambda: not lab.is_running(lost) or lab.is_healthy(lost), f"{lost} is healthy")
+        engine.wait_for(lambda: not lab.is_running(lost) or lab.is_healthy(lost), f"{lost} is healthy")
 
     if lab.exited_with(lost, server_log.MEMBER_REMOVED):
         lab.check_running(lost)  # This has a more specific explanation than the one below.
@@ -178,4 +178,4 @@ def check_new_member_started(lab, lost, members):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -4,8 +4,8 @@ import shlex
 import shutil
 import signal
 
-import labs
-from labs import Mistake, events, server_log
+import engine
+from engine import Mistake, events, server_log
 
 HINTS = [
     "In this lab the survivor has every acknowledged write, but it can't reach quorum alone. `--force-new-cluster` "
@@ -60,7 +60,7 @@ def check(lab):
         check_no_pending_member(lab, survivor)
         raise no_quorum_mistake(lab, survivor)
 
-    members = labs.parse_member_list(listing.output)
+    members = engine.parse_member_list(listing.output)
     check_force_flag_removed(lab, survivor)
     check_data_kept(lab, survivor)
     check_membership(lab, survivor, members)
@@ -172,7 +172,7 @@ def check_membership(lab, survivor, members):
     """All three members must be voters in the same cluster."""
     # A cluster allows only one learner by default, so the student has to promote it before adding the next.
     check_learner_started(lab, members)
-    labs.check_no_learners(members)
+    engine.check_no_learners(members)
 
     count = len(members)
     if count < len(MEMBERS):
@@ -198,7 +198,7 @@ def check_membership(lab, survivor, members):
         )
 
 
-class LostQuorumLab(labs.LocalLab):
+class LostQuorumLab(engine.LocalLab):
     def resume(self, lab):
         """Warns that step 1 of the task only works while the survivor's original process is running."""
         super().resume(lab)

@@ -2,8 +2,8 @@
 
 import json
 
-import labs
-from labs import Mistake
+import engine
+from engine import Mistake
 
 HINTS = [
     "`etcdctl watch /config/limit --rev=1` replays every change to the key. Add `-w json` to see the revisions, and "
@@ -122,4 +122,4 @@ def check_compacted(lab, revision):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

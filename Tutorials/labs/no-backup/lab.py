@@ -14,8 +14,8 @@ import os
 import re
 import sys
 
-import labs
-from labs import Mistake, events
+import engine
+from engine import Mistake, events
 
 HINTS = [
     "The write-ahead log (WAL) holds the commands, and the database holds their results. `etcdutl salvage n1.etcd "
@@ -193,12 +193,12 @@ def has_salvaged(lab):
     return False
 
 
-LAB = labs.LocalLab(
+LAB = engine.LocalLab(
     HINTS,
     start,
     check,
     tools=[
-        labs.Tool(
+        engine.Tool(
             "ask-customer",
             "Ask a customer what they ordered. You can ask at most three customers.",
             ask_customer,

@@ -10,8 +10,8 @@ import os
 import re
 from dataclasses import dataclass
 
-import labs
-from labs import Mistake, server_log
+import engine
+from engine import Mistake, server_log
 
 HINTS = [
     "`member status` tells you why a member isn't running. Fix that member first, because the cluster needs both of "
@@ -63,7 +63,7 @@ def start(lab, rng):
     # Stage the failed upgrade: one member reaches 3.7, and the next gets a flag that makes it exit.
     upgrade(lab, first)
     upgrade(lab, broken, extra_flags=[BAD_FLAG])
-    labs.wait_for(lambda: not lab.is_running(broken), f"{broken} has exited")
+    engine.wait_for(lambda: not lab.is_running(broken), f"{broken} has exited")
 
     start_shop(lab)
     lab.write("answers.txt", "# What is the cluster version, now that one member is running 3.7?\nprediction:\n")
@@ -71,7 +71,7 @@ def start(lab, rng):
 
 def start_shop(lab):
     # The client bypasses the etcdctl wrapper in bin, which would record its commands as the student's.
-    binaries = os.path.dirname(labs.program("etcdctl"))
+    binaries = os.path.dirname(engine.program("etcdctl"))
     lab.start_program("client", ["sh", "-c", SHOP], PATH=f"{binaries}:{os.environ['PATH']}")
 
 
@@ -89,7 +89,7 @@ def wait_for_storage_version(lab, version):
     def all_have_version():
         return all(lab.status_of(name).get("storageVersion") == f"{version}.0" for name in MEMBERS)
 
-    labs.wait_for(all_have_version, f"the cluster has version {version}")
+    engine.wait_for(all_have_version, f"the cluster has version {version}")
 
 
 def check(lab):
@@ -252,13 +252,13 @@ def versions(lab):
     print(diagram(lab))
 
 
-class UpgradeLab(labs.LocalLab):
+class UpgradeLab(engine.LocalLab):
     def resume(self, lab):
         """Reopens the shop after `labs stop` or a reboot. That outage mustn't count against the student."""
         super().resume(lab)
         if lab.is_running("client"):
             return
-        labs.wait_for(
+        engine.wait_for(
             lambda: all(not lab.is_running(name) or lab.is_healthy(name) for name in MEMBERS), "the cluster has quorum"
         )
         lab.secrets["resumed"] = datetime.datetime.now().timestamp()
@@ -271,6 +271,6 @@ LAB = UpgradeLab(
     start,
     check,
     tools=[
-        labs.Tool("versions", "Show a timeline of the members' versions.", versions),
+        engine.Tool("versions", "Show a timeline of the members' versions.", versions),
     ],
 )

@@ -5,8 +5,8 @@ The history has been compacted, but a backup and the WAL written since then stil
 
 import json
 
-import labs
-from labs import Mistake, events
+import engine
+from engine import Mistake, events
 
 HINTS = [
     "The write-ahead log (WAL) in n1.etcd still has every command. Stop n1 and list them with "
@@ -139,4 +139,4 @@ def check_nothing_else_changed(orders, wanted):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -8,8 +8,8 @@ requests     four clients read all 60,000 keys under /registry/events/ from etcd
 import os
 import shutil
 
-import labs
-from labs import Mistake
+import engine
+from engine import Mistake
 
 HINTS = [
     "heartbeats: see how much etcd_disk_wal_fsync_duration_seconds_sum grew between the two metrics files, and "
@@ -72,4 +72,4 @@ def check_requests(key):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+LAB = engine.LocalLab(HINTS, start, check)

@@ -6,7 +6,7 @@
 //     layout         written by             chapters          source files
 //     checkout       Cluster.html           not rendered      Sources/NAME.swift
 //     site           scripts/book/build     NAME.html         Sources/NAME.swift.html
-//     archive        labs/handout.py        book/NAME.html    not included
+//     archive        engine/handout.py      book/NAME.html    not included
 //     archive-book   scripts/book/build     NAME.html         not included
 //
 // An archive has the page twice: where a checkout has it, and inside its rendered book. Its readers may have no

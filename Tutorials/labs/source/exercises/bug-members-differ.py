@@ -7,8 +7,8 @@
 There's one bug in Sources, and `labs check` reproduces the incident with that member alone. Find the bug and fix it.
 """
 
-from labs.source import workloads
-from labs.source.edits import Bug
+from engine.source import workloads
+from engine.source.edits import Bug
 
 CHAPTER = "member.md"
 PLAYER = "ServerPlayer.swift"

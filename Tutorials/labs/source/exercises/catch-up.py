@@ -15,8 +15,8 @@ You can use:
     becomeSynced(row), becomeUnsynced(row)     add the watcher to a list. It mustn't be in one already
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "watches.md"
 PLAYER = "ServerPlayer.swift"

@@ -15,8 +15,8 @@ You can use:
 The project's code also handles joint configurations, but you can ignore them because the server never uses them.
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "replication.md"
 PLAYER = "ServerPlayer.swift"

@@ -14,8 +14,8 @@ You can use:
 `guard let old = times[lease]?.deadline else { return }` unwraps the deadline, or returns early if there isn't one.
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "leases.md"
 PLAYER = "ServerPlayer.swift"

@@ -15,8 +15,8 @@ You can use:
     log.term(at: index)                      nil if the log has no such entry. `==` and `!=` also work with nil
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "replication.md"
 PLAYER = "ServerPlayer.swift"

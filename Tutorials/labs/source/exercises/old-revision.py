@@ -17,8 +17,8 @@ search.
     change.detail.isTombstone                       whether the change is a deletion
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "mvcc.md"
 PLAYER = "ServerPlayer.swift"

@@ -22,8 +22,8 @@ You can use:
     path.isRightmost                whether this is the last leaf in the tree
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "btree.md"
 PLAYER = "TreePlayer.swift"

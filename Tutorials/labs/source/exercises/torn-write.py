@@ -15,8 +15,8 @@ You can use:
     sectorBytes, min(a, b), a % b
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "wal.md"
 PLAYER = "LogPlayer.swift"

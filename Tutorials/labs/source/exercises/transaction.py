@@ -19,8 +19,8 @@ each one's key before its lease, and then check the gets.
 In Swift, a call that can throw must be marked with `try`, which passes any error up to the caller.
 """
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "transactions.md"
 PLAYER = "ServerPlayer.swift"

@@ -21,8 +21,8 @@ You can use:
 from dataclasses import dataclass
 from typing import Optional
 
-from labs.source import workloads
-from labs.source.edits import Edit, Stub
+from engine.source import workloads
+from engine.source.edits import Edit, Stub
 
 CHAPTER = "elections.md"
 PLAYER = "ServerPlayer.swift"

@@ -1,8 +1,0 @@
-"""__main__.py: the entry point for `python3 -m labs` and for the launcher, Tutorials/labs/labs."""
-
-import sys
-
-from labs.cli import main
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
