@@ -138,6 +138,6 @@ for library in etcd3 aetcd; do python_packages $library .venv/clients/$library; 
 release trixie etcd-server etcd-client golang-1.24-go golang-etcd-server-dev golang-github-stretchr-testify-dev # etcd's end-to-end tests
 release forky etcd-server etcd-client docker-compose # etcd 3.5.30 or later
 if ((EUID == 0)); then quietly "the recipes' machines" Tutorials/scripts/nodes/nodes image; fi
-quietly mdbook bash Tutorials/scripts/book/tool.sh mdbook
-quietly actionlint bash Tutorials/scripts/book/tool.sh actionlint
+quietly mdbook bash Tutorials/book/tool.sh mdbook
+quietly actionlint bash Tutorials/book/tool.sh actionlint
 quietly Kubernetes bash Tutorials/scripts/kubernetes.sh --yes

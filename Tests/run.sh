@@ -152,7 +152,7 @@ case $tier in
         run_tests generated -n 0 Tests/Processes/Project/test_generated.py -k swift_code
 
         # The visualizer embeds excerpts of the server, so they have to be up to date before we build it.
-        Tutorials/scripts/book/excerpts.py
+        Tutorials/book/excerpts.py
 
         # Some pages have several generated sections, so the tests that write them must take turns.
         build debug --build-tests

@@ -19,7 +19,7 @@ jobs:
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
       - uses: actions/checkout@v6
-      - run: python3 Tutorials/scripts/book/build site
+      - run: python3 Tutorials/book/build site
       - run: bash Tutorials/scripts/install.sh
       - id: pages
         uses: actions/configure-pages@v5

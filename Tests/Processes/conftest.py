@@ -33,7 +33,7 @@ def pytest_configure():
         ETCD_PROGRAMS=servers.BUILT,
         LC_ALL="C.UTF-8",
         PYTHONPATH=str(Path(__file__).parent),
-        FONTCONFIG_FILE=f"{servers.CHECKOUT}/Tutorials/scripts/fonts.conf",
+        FONTCONFIG_FILE=f"{servers.CHECKOUT}/Tutorials/book/fonts.conf",
         PATH=os.pathsep.join([os.path.dirname(sys.executable), os.environ["PATH"]]),
     )
     # Processes inherit this variable, so `leftovers` also finds those whose parent has ended.

@@ -27,6 +27,6 @@ runs:
           .venv
           .debian
           .build/tools
-        key: ${{ github.job }}-${{ runner.arch }}-${{ hashFiles('Tests/install.sh', 'Tests/pyproject.toml', 'Tutorials/scripts/**/*.sh') }}
+        key: ${{ github.job }}-${{ runner.arch }}-${{ hashFiles('Tests/install.sh', 'Tests/pyproject.toml', 'Tutorials/scripts/**/*.sh', 'Tutorials/book/tool.sh') }}
     - run: bash Tutorials/scripts/install.sh
       shell: bash

@@ -71,10 +71,10 @@ def test_a_file_matches_the_visualizers_output(path):
     check_generated(path, printed(*VISUALIZER_OUTPUTS[path].split()))
 
 
-@pytest.mark.parametrize("script", ["api-reference", "book/excerpts.py"])
+@pytest.mark.parametrize("script", ["api-reference", "excerpts.py"])
 def test_the_book_matches_the_source(script):
     flags = [] if IS_REFRESHING else ["--check"]
-    assert subprocess.call([f"{CHECKOUT}/Tutorials/scripts/{script}", *flags]) == 0, ADVICE
+    assert subprocess.call([f"{CHECKOUT}/Tutorials/book/{script}", *flags]) == 0, ADVICE
 
 
 def test_the_playground_page_ends_with_the_command_list():

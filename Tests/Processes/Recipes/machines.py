@@ -20,11 +20,12 @@ from pathlib import Path
 
 from harness.servers import BUILT, CHECKOUT, REFERENCE, at_end, work_directory
 
+BOOK = Path(CHECKOUT, "Tutorials/book")
 SCRIPTS = Path(CHECKOUT, "Tutorials/scripts")
 RECIPES = Path(CHECKOUT, "Tutorials/how-to")
-sys.path.append(str(SCRIPTS))
+sys.path.append(str(BOOK))
 #: The globals of the book's page runner. It has no .py extension, so we can't import it.
-RUNNER = runpy.run_path(str(SCRIPTS / "run"))
+RUNNER = runpy.run_path(str(BOOK / "run"))
 MEMBERS = "n1,n2,n3"
 EVERY_MACHINE = "n1,n2,n3,admin"
 #: What each terminal's ERR trap prints.

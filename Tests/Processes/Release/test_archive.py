@@ -406,7 +406,7 @@ def test_tutorials_and_a_lab_run_in_the_image_for_the_classroom(github, class_ar
     assert "/package/nano/" in output(*inside, "cat /THIRD-PARTY.txt")
     assert "etcdctl version" in output(*inside, "source Tutorials/scripts/begin.sh; etcdctl version")
     for page in "02-first-keys", "05-tls-certificates", "06-backup-and-restore":
-        assert page in output(*inside, f"Tutorials/scripts/run {page}")
+        assert page in output(*inside, f"Tutorials/book/run {page}")
     assert "mvcc-and-watch: solved" in output(*inside, LAB_SESSION)
 
 

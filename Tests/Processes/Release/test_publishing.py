@@ -118,7 +118,7 @@ def test_a_malformed_repository_name_changes_nothing(set_repository):
 
 @pytest.mark.parametrize("page", ["CONTRIBUTING.md", "SECURITY.md", "ISSUE_TEMPLATE/bug_report.md"])
 def test_githubs_pages_exist_and_have_no_broken_links(page):
-    run(f"{CHECKOUT}/Tutorials/scripts/run", f"{CHECKOUT}/.github/{page}")
+    run(f"{CHECKOUT}/Tutorials/book/run", f"{CHECKOUT}/.github/{page}")
 
 
 # ---- Licenses

@@ -21,9 +21,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[3]
-sys.path.extend([str(CHECKOUT / "Tutorials/scripts"), str(CHECKOUT / "Tutorials/labs")])
+sys.path.extend([str(CHECKOUT / "Tutorials/book"), str(CHECKOUT / "Tutorials/labs")])
 
-from book import excerpts
+import excerpts
 from engine.source import exercise, package, scripts
 
 #: A Swift file that we add to each mutated module. It reads the active mutant's number, where 0 means none.

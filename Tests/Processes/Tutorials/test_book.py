@@ -1,4 +1,4 @@
-"""test_book.py: tests the website that Tutorials/scripts/book/build generates, and the workflows that publish it.
+"""test_book.py: tests the website that Tutorials/book/build generates, and the workflows that publish it.
 
 The browser tests open the site both from disk and from a web server, under a long path. Chromium can't reach any other
 host.
@@ -135,7 +135,7 @@ def site():
 def small_book():
     """Creates the Tutorials directory of a two-page book."""
     small = Path(work_directory(), "Tutorials")
-    shutil.copytree(BOOK, small / "scripts/book")
+    shutil.copytree(BOOK, small / "book")
     (small / "internals").mkdir()
     (small / "internals/README.md").write_text("# Guide\n")
     (small / "A.swift").write_text(SWIFT)
@@ -146,7 +146,7 @@ def small_book():
 def build_with(paragraph, book, *arguments):
     """Builds the book with this paragraph on its first page, and returns the exit status and output."""
     (book / "README.md").write_text(f"# Start\n\n{paragraph}\n")
-    return run(book / "scripts/book/build", *arguments, PATH=path_with_mdbook())
+    return run(book / "book/build", *arguments, PATH=path_with_mdbook())
 
 
 def visit(browser, address):
@@ -168,7 +168,7 @@ def test_an_excerpt_is_one_whole_declaration_with_its_comment():
 
 def test_a_stale_excerpt_is_found_and_refreshed(small_book):
     page = small_book / "README.md"
-    program = small_book / "scripts/book/excerpts.py"
+    program = small_book / "book/excerpts.py"
     page.write_text("```swift from=A.swift name=A.size\n```\n")
     # The excerpt is stale three times: it starts out empty, then its code changes, and then the code moves.
     for source, value, line in (
@@ -451,7 +451,7 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     output(tool_path("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     tested = (
         r"(CI= )?bash (\.ci/run|Tests/run\.sh|Tutorials/(quickstart|scripts/install|project/release)\.sh)"
-        r"|python3 Tutorials/(scripts/book/build|reference/package/document)"
+        r"|python3 Tutorials/(book/build|reference/package/document)"
         r"|apt-get update && apt-get install"
     )
     steps = [(file, command) for file in files for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text())]

@@ -666,6 +666,7 @@ def autograder(files):
         "-czf",
         top / "source/etcd-swift-class-v0-linux-amd64.tar.gz",
         "--transform=s,^,etcd/,",
+        "Tutorials/book",
         "Tutorials/scripts",
         "Tutorials/labs",
         "Tutorials/teaching",

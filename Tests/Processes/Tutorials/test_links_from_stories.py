@@ -69,7 +69,7 @@ def project(request, current_page, tmp_path_factory):
     output("sh", "-ec", commit, folder=project.checkout, GIT_CONFIG_GLOBAL="/dev/null")
     output(project.checkout / "Tutorials/labs/labs", "handout", project.archive, PATH=path_with_mdbook())
 
-    output(project.checkout / "Tutorials/scripts/book/build", project.site, PATH=path_with_mdbook())
+    output(project.checkout / "Tutorials/book/build", project.site, PATH=path_with_mdbook())
     return project
 
 

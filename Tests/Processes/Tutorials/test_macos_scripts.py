@@ -118,7 +118,7 @@ def test_a_page_refuses_the_old_bash(tmp_path):
 def test_a_page_finds_and_stops_its_processes(tmp_path):
     """conftest.py checks that the runner kills the bystander in the end."""
     (tmp_path / "page.md").write_text(PAGE)
-    output(TUTORIALS / "scripts/run", tmp_path / "page.md")
+    output(TUTORIALS / "book/run", tmp_path / "page.md")
 
 
 def test_a_lab_recognizes_its_processes(tmp_path, monkeypatch):

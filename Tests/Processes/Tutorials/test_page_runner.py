@@ -1,4 +1,4 @@
-"""test_page_runner.py: tests Tutorials/scripts/run, which checks a page against what its commands really print.
+"""test_page_runner.py: tests Tutorials/book/run, which checks a page against what its commands really print.
 
 Each test page has at most one mistake, which the runner must report. The later tests cover begin.sh, which starts and
 resumes a page in the reader's shell.
@@ -20,7 +20,7 @@ BEGIN_AGAIN = "source Tutorials/scripts/begin.sh"
 
 pytestmark = pytest.mark.prerelease
 
-RUNNER = TUTORIALS / "scripts/run"
+RUNNER = TUTORIALS / "book/run"
 #: The code block with which every page must start.
 BEGINNING = "```sh run\nsource Tutorials/scripts/begin.sh\n```\n"
 

@@ -21,9 +21,9 @@ from harness.servers import BUILT, at_end, work_directory
 
 pytestmark = pytest.mark.slow
 
-sys.path.append(str(TUTORIALS / "scripts"))
+sys.path.append(str(TUTORIALS / "book"))
 #: The globals of the book's page runner. It has no .py extension, so we can't import it.
-RUNNER = runpy.run_path(str(TUTORIALS / "scripts/run"))
+RUNNER = runpy.run_path(str(TUTORIALS / "book/run"))
 BEGIN = RUNNER["BEGINNING"]
 
 

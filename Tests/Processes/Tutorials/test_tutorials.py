@@ -1,6 +1,6 @@
 """test_tutorials.py: runs the commands in each tutorial, and compares their output with what the page shows.
 
-To write the real output into a page, run `Tutorials/scripts/run --record 02`.
+To write the real output into a page, run `Tutorials/book/run --record 02`.
 """
 
 import pytest

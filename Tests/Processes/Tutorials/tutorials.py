@@ -9,7 +9,7 @@ from harness.prerequisites import require
 from harness.servers import BUILT, CHECKOUT
 
 TUTORIALS = Path(CHECKOUT, "Tutorials")
-BOOK = TUTORIALS / "scripts/book"
+BOOK = TUTORIALS / "book"
 #: The pages of the book, except the tasks of the labs and of the course.
 PAGES = sorted(str(page.relative_to(TUTORIALS)) for pattern in ("*.md", "*/*.md") for page in TUTORIALS.glob(pattern))
 LABS = sorted({file.parent.name for file in TUTORIALS.glob("labs/*/lab.py")} - {"engine"})
@@ -57,7 +57,7 @@ def check_page(page, *options, **variables):
     """
     # --mutate also alters each recorded output, to prove that the comparison would notice.
     status, printed = run(
-        TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", *options, TUTORIALS / page, **variables
+        TUTORIALS / "book/run", "--record" if IS_REFRESHING else "--mutate", *options, TUTORIALS / page, **variables
     )
     require("unshare --net" not in printed, "the page's ports to be free, or permission to create a network namespace")
     assert status == 0 and Path(page).name in printed, printed

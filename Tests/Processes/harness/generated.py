@@ -18,7 +18,7 @@ from harness.servers import CHECKOUT
 
 IS_REFRESHING = os.environ.get("ETCD_REFRESH") == "1"
 ADVICE = "If the change is intended, run `bash Tests/run.sh refresh` and review the diff."
-same_diagram = runpy.run_path(f"{CHECKOUT}/Tutorials/scripts/diagrams.py")["same_diagram"]
+same_diagram = runpy.run_path(f"{CHECKOUT}/Tutorials/book/diagrams.py")["same_diagram"]
 
 
 def check_generated(path, text):

@@ -47,7 +47,8 @@ START_PAGE_HTML = """<!doctype html>
 STUDENT_FILES = re.compile(
     r"""
       Tutorials/(README\.md | SUMMARY\.md | quickstart\.sh)
-    | Tutorials/(concepts | deploy | how-to | internals | project | reference | scripts | tutorials | visualizer)/.+
+    | Tutorials/(concepts | how-to | internals | project | reference | tutorials | visualizer)/.+
+    | Tutorials/(book | deploy | scripts)/.+
     | Tutorials/teaching/(README | grading | labs | six-weeks | your-own-story)\.md
     | Tutorials/teaching/worksheet\.html
     | Tutorials/teaching/build-your-own/((README | stages)\.md | (pictures | templates)/.+)
@@ -137,7 +138,7 @@ def render_book(checkout: Path, directory: Path) -> None:
     # The handout's own copy of the script refuses links that leave the handout, so it can't reach the checkout's files.
     # It shares the checkout's mdBook, and -B keeps Python's cache out of the handout.
     build = subprocess.run(
-        [sys.executable, "-B", directory / "Tutorials/scripts/book/build", directory / "book"],
+        [sys.executable, "-B", directory / "Tutorials/book/build", directory / "book"],
         env={"ETCD_TOOLS": str(checkout / ".build/tools"), **os.environ},
         stdout=subprocess.DEVNULL,
     )

@@ -5,9 +5,9 @@
 //
 //     layout         written by             chapters          source files
 //     checkout       Cluster.html           not rendered      Sources/NAME.swift
-//     site           scripts/book/build     NAME.html         Sources/NAME.swift.html
+//     site           Tutorials/book/build   NAME.html         Sources/NAME.swift.html
 //     archive        engine/handout.py      book/NAME.html    not included
-//     archive-book   scripts/book/build     NAME.html         not included
+//     archive-book   Tutorials/book/build   NAME.html         not included
 //
 // An archive has the page twice: where a checkout has it, and inside its rendered book. Its readers may have no
 // network, so there we only link to the chapters.

@@ -39,7 +39,7 @@ from engine.source import package, report, scripts
 from engine.source.edits import Bug, Edit, Stub
 
 # We find a Swift declaration the same way the book does for its excerpts. That script isn't in a package.
-sys.path.append(str(package.CHECKOUT / "Tutorials/scripts/book"))
+sys.path.append(str(package.CHECKOUT / "Tutorials/book"))
 import excerpts  # noqa: E402
 
 CHECKS = pathlib.Path(engine.CONTENT, "source/Checks")

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """excerpts.py: keeps the book's code excerpts in sync with the source, without needing markers in the source files.
 
-    Tutorials/scripts/book/excerpts.py            refreshes all pages
-    Tutorials/scripts/book/excerpts.py --check    lists stale pages without changing them
+    Tutorials/book/excerpts.py            refreshes all pages
+    Tutorials/book/excerpts.py --check    lists stale pages without changing them
 
 An excerpt is a code block with one of these info strings after its opening backticks. This script adds a source link
 below it.
@@ -23,7 +23,7 @@ import re
 import sys
 import textwrap
 
-TUTORIALS = pathlib.Path(__file__).resolve().parents[2]
+TUTORIALS = pathlib.Path(__file__).resolve().parents[1]
 CHECKOUT = TUTORIALS.parent
 EXCERPT = re.compile(
     r"(?m)^(?P<words>```.* from=(?P<path>\S+)(?: name=(?P<name>.+))?)\n"  # The opening fence and its info string.

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Tutorials/scripts/book/tool.sh: prints the path to mdbook or actionlint, installing it first if necessary.
+# Tutorials/book/tool.sh: prints the path to mdbook or actionlint, installing it first if necessary.
 #
-#     bash Tutorials/scripts/book/tool.sh mdbook         builds the site
-#     bash Tutorials/scripts/book/tool.sh actionlint     checks the GitHub Actions workflows
+#     bash Tutorials/book/tool.sh mdbook         builds the site
+#     bash Tutorials/book/tool.sh actionlint     checks the GitHub Actions workflows
 #
 # Debian 12 doesn't package either tool. We use a binary from PATH if it's the right version. Otherwise we try conda-forge (if micromamba
 # is installed) and fall back to the tool's official release, which is only unpacked if its checksum matches the table below.
@@ -10,7 +10,7 @@
 # ENVIRONMENT  ETCD_TOOLS=DIR             where the tools are installed               (default: .build/tools)
 #              ETCD_TOOL_DOWNLOADS=URL    a mirror of the releases                    (default: https://github.com)
 set -euo pipefail
-folder=${ETCD_TOOLS:-$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)/.build/tools}
+folder=${ETCD_TOOLS:-$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)/.build/tools}
 
 # tool and architecture | release | SHA-256
 releases='
