@@ -2,7 +2,7 @@
 # Tutorials/quickstart.sh: builds everything, starts a three-member cluster, kills its leader and draws what happened.
 #
 #     bash Tutorials/quickstart.sh
-#     bash Tutorials/quickstart.sh --archive FILE      skips the build and uses the binaries in an archive (project/archive.sh)
+#     bash Tutorials/quickstart.sh --archive FILE      skips the build and uses the binaries in an archive (deploy/archive.sh)
 #
 # Each command is printed after a `$` before it runs, so you can also type them yourself. These are the steps:
 #

@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
-      - run: bash Tutorials/project/release.sh check "$TAG"
+      - run: bash .github/release.sh check "$TAG"
         env:
           TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
 
@@ -42,7 +42,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh all release
-      - run: bash Tutorials/project/release.sh package release
+      - run: bash .github/release.sh package release
       - uses: actions/upload-artifact@v7
         with:
           name: package-amd64
@@ -61,9 +61,9 @@ jobs:
         with:
           name: package-amd64
           path: release
-      - run: bash Tutorials/project/release.sh assemble release
+      - run: bash .github/release.sh assemble release
       - if: github.event_name == 'push'
-        run: bash Tutorials/project/release.sh publish release "$IMAGE"
+        run: bash .github/release.sh publish release "$IMAGE"
         env:
           GH_TOKEN: ${{ github.token }}
 
@@ -82,7 +82,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh all release
-      - run: bash Tutorials/project/release.sh package release
+      - run: bash .github/release.sh package release
       - id: upload
         uses: actions/upload-artifact@v7
         with:
@@ -105,8 +105,8 @@ jobs:
           pattern: package-*
           merge-multiple: true
           path: release
-      - run: bash Tutorials/project/release.sh assemble release
+      - run: bash .github/release.sh assemble release
       - if: github.event_name == 'push'
-        run: bash Tutorials/project/release.sh publish release "$IMAGE"
+        run: bash .github/release.sh publish release "$IMAGE"
         env:
           GH_TOKEN: ${{ github.token }}

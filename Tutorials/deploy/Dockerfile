@@ -1,6 +1,6 @@
 # Dockerfile: builds a container image with this project's binaries.
 #
-#     bash Tutorials/project/archive.sh
+#     bash Tutorials/deploy/archive.sh
 #     docker build -f Tutorials/deploy/Dockerfile -t etcd .build/archive
 #     docker run -p 2379:2379 etcd etcd --listen-client-urls=http://0.0.0.0:2379 --advertise-client-urls=http://127.0.0.1:2379
 #
@@ -12,7 +12,7 @@ WORKDIR /image
 ADD etcd-swift-v*.tar.gz opt/
 # BusyBox is linked statically, so it needs the C library's license too.
 RUN install -D /bin/busybox bin/busybox \
-    && opt/*/Tutorials/scripts/licenses.py /bin/busybox /lib/*/libc.so.6 >THIRD-PARTY.txt
+    && opt/*/Tutorials/deploy/licenses.py /bin/busybox /lib/*/libc.so.6 >THIRD-PARTY.txt
 
 # The binaries and working directory have the same paths as in upstream's image.
 # We set no ETCD_* variables, because etcd refuses to start if an option is given as both a variable and a flag.

@@ -1,6 +1,6 @@
 # Dockerfile: an image for the classroom, in which the tutorials and the labs run. Like the archive, it has no solutions.
 #
-#     bash Tutorials/project/archive.sh --class
+#     bash Tutorials/deploy/archive.sh --class
 #     docker build -f Tutorials/labs/Dockerfile -t etcd-class .build/archive
 #     docker run -it --init --name class etcd-class
 #
@@ -10,7 +10,7 @@ RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates curl iproute2 jq less nano openssl procps python3 python3-venv \
     && rm -rf /var/lib/apt/lists/*
 ADD etcd-swift-class-*.tar.gz /opt/
-RUN /opt/etcd-*/Tutorials/scripts/licenses.py --installed >/THIRD-PARTY.txt
+RUN /opt/etcd-*/Tutorials/deploy/licenses.py --installed >/THIRD-PARTY.txt
 # The pages expect a folder Tutorials where a terminal begins.
 RUN useradd --create-home --shell /bin/bash student \
     && ln -s /opt/etcd-*/bin/* /opt/etcd-*/Tutorials/labs/labs /usr/local/bin/ \

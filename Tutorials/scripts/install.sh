@@ -172,7 +172,8 @@ install_on_macos() {
 
 # Some tools drop the executable bit when they unpack a source ZIP, and our scripts run each other.
 if [[ -e Tutorials/scripts/programs.sh && ! -x Tutorials/scripts/programs.sh ]]; then
-    grep -rlI --null --exclude='*.md' '^#!/' Tests Tutorials Visualizer | xargs -0 chmod +x
+    # A copy may lack the hidden directory, which isn't an error.
+    { grep -rlIs --null --exclude='*.md' '^#!/' .github Tests Tutorials Visualizer || true; } | xargs -0 chmod +x
 fi
 
 if is_macos; then

@@ -4,7 +4,7 @@
 // (`EtcdVersion`), so that one appears wherever etcd prints its own. A bug report needs the version in this file.
 //
 // The build doesn't know its commit, because it also has to work from a source ZIP. Instead, every binary contains a
-// placeholder, which Tutorials/project/archive.sh overwrites in the copy that it packages.
+// placeholder, which Tutorials/deploy/archive.sh overwrites in the copy that it packages.
 //
 // SHOWN BY  Tests/Processes/Project/test_project_version.py
 

@@ -33,7 +33,7 @@ struct ArchitectureTests {
 
     @Test("scripts, C files and .proto files follow the rules for headers, words and names")
     func otherFiles() throws {
-        let files = ["Sources", "Tests", "Visualizer", "Tutorials"].flatMap {
+        let files = ["Sources", "Tests", "Visualizer", "Tutorials", ".github"].flatMap {
             Checkout.files(below: $0, endings: ["sh", "c", "h", "proto"])
         }
         let problems = try files.map { SourceText(path: $0, text: try Checkout.text($0)) }
@@ -44,9 +44,9 @@ struct ArchitectureTests {
     @Test("the names in comments exist")
     func commentNames() throws {
         let endings: Set = ["swift", "proto", "c", "h", "sh", "py", "md"]
+        let directories = ["Sources", "Tests", "Visualizer", "Tutorials", ".github"]
         let paths =
-            ["Package.swift", "README.md"]
-            + ["Sources", "Tests", "Visualizer", "Tutorials"].flatMap { Checkout.files(below: $0, endings: endings) }
+            ["Package.swift", "README.md"] + directories.flatMap { Checkout.files(below: $0, endings: endings) }
         let files = try paths.filter { !["sh", "py", "md"].contains($0.split(separator: ".").last) }
             .map { SourceText(path: $0, text: try Checkout.text($0)) }
         let names = CommentNames(files, paths: paths)

@@ -47,7 +47,7 @@ class FreshSystem:
         if not os.environ.get("ETCD_TEST_KEEP"):
             at_end(shutil.rmtree, self.root)
         subprocess.run(
-            [f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", release, self.root, "sudo,ca-certificates"],
+            [f"{CHECKOUT}/Tutorials/scripts/nodes/bootstrap-debian.sh", release, self.root, "sudo,ca-certificates"],
             check=True,
         )
         self.root.chmod(0o755)

@@ -139,7 +139,7 @@ def test_only_a_server_without_the_optimizer_says_so_when_it_starts():
 @pytest.mark.parametrize(
     "command",
     [
-        pytest.param(["bash", f"{CHECKOUT}/Tutorials/project/archive.sh"], id="archive"),
+        pytest.param(["bash", f"{CHECKOUT}/Tutorials/deploy/archive.sh"], id="archive"),
         pytest.param([sys.executable, f"{CHECKOUT}/Tests/Processes/Benchmarks/large_cluster.py", "10"], id="script"),
         pytest.param(
             ["env", "ETCD_BENCH=1", "pytest", "--collect-only", f"{CHECKOUT}/Tests/Processes/Benchmarks"], id="pytest"

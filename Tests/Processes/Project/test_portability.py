@@ -46,7 +46,7 @@ def test_scripts_run_in_a_clone_made_with_the_windows_defaults(tmp_path):
 
 
 def test_setup_restores_the_executable_bits_that_unzipping_may_drop(tmp_path):
-    directories = "Tests", "Tutorials", "Visualizer"
+    directories = ".github", "Tests", "Tutorials", "Visualizer"
     # `copyfile` doesn't copy permissions, so no file in the copy starts out executable.
     for name in directories:
         shutil.copytree(

@@ -9,7 +9,7 @@ import pytest
 from harness.servers import CHECKOUT
 from harness.ui.deno import check_types, deno
 
-FOLDERS = ["Sources", "Tests", "Tutorials", "Visualizer"]
+FOLDERS = [".github", "Sources", "Tests", "Tutorials", "Visualizer"]
 
 
 @pytest.mark.debug_build

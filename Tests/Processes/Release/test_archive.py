@@ -1,4 +1,4 @@
-"""test_archive.py: the archive built by Tutorials/project/archive.sh runs without any installed libraries.
+"""test_archive.py: the archive built by Tutorials/deploy/archive.sh runs without any installed libraries.
 
 We make a release with the scripts that GitHub's workflow calls, and then use its files as a user or a teacher would.
 Podman runs the `docker` commands from our docs. Four things have stand-ins: a bootstrapped Debian for the base image, a
@@ -71,9 +71,7 @@ class GitHub:
             *) exit 1 ;;
         esac"""
         environment = with_scripts(buildah=f'exec {shlex.join(self.buildah)} "$@"', gh=gh)
-        return output(
-            "bash", f"{CHECKOUT}/Tutorials/project/release.sh", *arguments, cwd=self.files.parent, env=environment
-        )
+        return output("bash", f"{CHECKOUT}/.github/release.sh", *arguments, cwd=self.files.parent, env=environment)
 
     def architectures(self, tag):
         """The architectures that the registry has under a tag."""
@@ -94,7 +92,7 @@ def github(tmp_path_factory):
     github = GitHub(directory)
 
     # Bootstrap a stand-in for the base image, under the name that the build expects.
-    output(f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", "bookworm", directory / "base.tar", "apt")
+    output(f"{CHECKOUT}/Tutorials/scripts/nodes/bootstrap-debian.sh", "bookworm", directory / "base.tar", "apt")
     base = output(*github.buildah, "from", "scratch")
     output(*github.buildah, "add", base, directory / "base.tar", "/")
     output(*github.buildah, "commit", "--rm", base, "docker.io/library/debian:12-slim")

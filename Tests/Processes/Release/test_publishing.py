@@ -16,7 +16,7 @@ from harness.servers import CHECKOUT
 from harness.workflows import WORKFLOWS, checks_out_this_project, steps_of
 
 JOBS = {f"{file}/{name}": job for file, workflow in WORKFLOWS.items() for name, job in workflow["jobs"].items()}
-LICENSES = f"{CHECKOUT}/Tutorials/scripts/licenses.py"
+LICENSES = f"{CHECKOUT}/Tutorials/deploy/licenses.py"
 
 
 def run(*command, status=0):
@@ -60,7 +60,7 @@ def test_a_manual_release_is_a_dry_run():
 
 
 def test_only_the_tag_of_the_current_version_can_be_released():
-    release = ["bash", f"{CHECKOUT}/Tutorials/project/release.sh"]
+    release = ["bash", f"{CHECKOUT}/.github/release.sh"]
     run(*release, "check", run(*release, "tag").strip())
     run(*release, "check", "")  # A dry run has no tag.
     assert "changes.md" in run(*release, "check", "v0.0.0", status=1)
@@ -77,7 +77,7 @@ def set_repository(tmp_path):
     shutil.copy(f"{CHECKOUT}/README.md", tmp_path)
 
     def call(name, status=0):
-        run(tmp_path / "Tutorials/project/set-repository", name, status=status)
+        run(tmp_path / ".github/set-repository", name, status=status)
         return "".join(page.read_text() for page in sorted(tmp_path.rglob("*.md")))
 
     return call

@@ -450,7 +450,7 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     assert files
     output(tool_path("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     tested = (
-        r"(CI= )?bash (\.ci/run|Tests/run\.sh|Tutorials/(quickstart|scripts/install|project/release)\.sh)"
+        r"(CI= )?bash (\.ci/run|\.github/release\.sh|Tests/run\.sh|Tutorials/(quickstart|scripts/install)\.sh)"
         r"|python3 Tutorials/(book/build|reference/package/document)"
         r"|apt-get update && apt-get install"
     )

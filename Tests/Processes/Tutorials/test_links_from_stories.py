@@ -56,7 +56,7 @@ def project(request, current_page, tmp_path_factory):
     )
     shutil.copy(current_page, project.checkout / PAGE)
     if project.is_published:
-        output(project.checkout / "Tutorials/project/set-repository", "ann/etcd")
+        output(project.checkout / ".github/set-repository", "ann/etcd")
     else:
         # This project may have been published already.
         page = project.checkout / PAGE

@@ -20,7 +20,7 @@ def scripts():
     """Every Python file that students or teachers run, including scripts without a suffix."""
     files = [
         file
-        for name in ("book", "labs", "scripts", "teaching", "tutorials")
+        for name in ("book", "deploy", "labs", "scripts", "teaching", "tutorials")
         for file in (TUTORIALS / name).rglob("*")
         if file.is_file()
     ]

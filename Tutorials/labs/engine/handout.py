@@ -16,7 +16,7 @@ the filters removed:
       Tutorials/              its Markdown, the scripts and the labs
       Visualizer/Pictures/    cluster.html and the diagrams
 
-Tutorials/teaching/README.md lists what students can still find. Tutorials/project/archive.sh adds the binaries.
+Tutorials/teaching/README.md lists what students can still find. Tutorials/deploy/archive.sh adds the binaries.
 """
 
 import argparse

@@ -56,7 +56,7 @@ def create_image():
             return
         print(f"Installing Debian 13 in {IMAGE}. This takes a minute or two, but only once.", flush=True)
         shutil.rmtree(IMAGE, ignore_errors=True)
-        subprocess.run([HERE.parent / "bootstrap-debian.sh", "trixie", IMAGE, PACKAGES], check=True)
+        subprocess.run([HERE / "bootstrap-debian.sh", "trixie", IMAGE, PACKAGES], check=True)
         subprocess.run(["chroot", IMAGE, "sh", "-ec", PREPARE_IMAGE], check=True)
         stamp.write_text(PACKAGES + PREPARE_IMAGE)
 

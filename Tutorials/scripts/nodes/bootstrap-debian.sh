@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tutorials/scripts/bootstrap-debian.sh: installs a minimal Debian system in a directory. It needs root and mmdebstrap.
+# Tutorials/scripts/nodes/bootstrap-debian.sh: installs a minimal Debian system in a directory. It needs root and mmdebstrap.
 #
 #     bootstrap-debian.sh RELEASE DIRECTORY PACKAGE,PACKAGE...
 set -euo pipefail

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Tutorials/project/archive.sh: packages the binaries and their shared libraries for machines that can't build them.
+# Tutorials/deploy/archive.sh: packages the binaries and their shared libraries for machines that can't build them.
 #
-#     bash Tutorials/project/archive.sh            writes .build/archive/etcd-swift-vVERSION-linux-ARCH.tar.gz
-#     bash Tutorials/project/archive.sh --class    writes etcd-swift-class-v..., without the book's answers or the challenges' hints
+#     bash Tutorials/deploy/archive.sh            writes .build/archive/etcd-swift-vVERSION-linux-ARCH.tar.gz
+#     bash Tutorials/deploy/archive.sh --class    writes etcd-swift-class-v..., without the book's answers or the challenges' hints
 #
 # You need a Git clone on Debian or Ubuntu. The script brings the release build up to date, and stamps its copies of the binaries
 # with the commit. The checksums go in SHA256SUMS. An archive can be unpacked anywhere:
@@ -51,7 +51,7 @@ if [[ $(realpath -m "${ETCD_PROGRAMS:-.build/release}") == "$(realpath -m .build
 fi
 programs=$(Tutorials/scripts/programs.sh --optimized)
 machine=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
-name=$edition-$(bash Tutorials/project/release.sh tag)-linux-$machine
+name=$edition-$(bash .github/release.sh tag)-linux-$machine
 folder=.build/archive/$name
 # Remove older versions too, because a Dockerfile would unpack all of them.
 rm -rf .build/archive/"$edition"-v*
@@ -131,7 +131,7 @@ cat >"$folder/lib/fonts/fonts.conf" <<'FONTS'
 </fontconfig>
 FONTS
 
-Tutorials/scripts/licenses.py "${bundled[@]}" >"$folder/THIRD-PARTY.txt"
+Tutorials/deploy/licenses.py "${bundled[@]}" >"$folder/THIRD-PARTY.txt"
 cat >>"$folder/THIRD-PARTY.txt" <<'NOTICE'
 
 ================================================================================

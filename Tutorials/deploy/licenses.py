@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """licenses.py: prints the version, source location and license of the third-party software that we redistribute.
 
-    Tutorials/scripts/licenses.py FILE...       covers these files, given by the paths they're installed at
-    Tutorials/scripts/licenses.py --installed   covers every package on this system, for a container image
+    Tutorials/deploy/licenses.py FILE...       covers these files, given by the paths they're installed at
+    Tutorials/deploy/licenses.py --installed   covers every package on this system, for a container image
 
 A handwritten list would go stale whenever a library gained a dependency, so we ask the system instead:
 
@@ -11,7 +11,7 @@ A handwritten list would go stale whenever a library gained a dependency, so we 
 That needs dpkg, on Debian or Ubuntu. A file that belongs to neither a package nor the Swift toolchain is an error,
 because we can't tell whether we're allowed to redistribute it.
 
-READ NEXT  ../project/archive.sh
+READ NEXT  archive.sh
 """
 
 import dataclasses

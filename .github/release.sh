@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tutorials/project/release.sh: the release steps that .github/workflows/release.yml runs.
+# .github/release.sh: the release steps that .github/workflows/release.yml runs.
 #
 #     release.sh tag                 prints the tag for the version in ProjectVersion.swift
 #     release.sh check [TAG]         fails unless that version matches the changelog and TAG
@@ -14,7 +14,7 @@
 #
 # ENVIRONMENT  GH_TOKEN, GITHUB_ACTOR   credentials for GitHub and its container registry
 set -euo pipefail
-top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 changelog=$top/Tutorials/project/changes.md
 tag=v$(sed -n 's/.* let number = "\(.*\)"/\1/p' "$top/Sources/Base/ProjectVersion/ProjectVersion.swift")
 combined=localhost/etcd-swift-release
@@ -33,8 +33,8 @@ check() {
 
 package() {
     mkdir -p "$1"
-    bash "$top/Tutorials/project/archive.sh"
-    bash "$top/Tutorials/project/archive.sh" --class
+    bash "$top/Tutorials/deploy/archive.sh"
+    bash "$top/Tutorials/deploy/archive.sh" --class
     cp "$top"/.build/archive/etcd-swift-*.tar.gz "$1"
 
     # The workflow runs this step in a container, where buildah can't count on overlay mounts or a container runtime.
