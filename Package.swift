@@ -387,40 +387,42 @@ let compatibility: [Target] = [
 ]
 
 let visualizer: [Target] = [
-    module("Visualizer/History/TraceModel", dependencies: ["Bytes", "Disk", "EtcdAPI", "Identifiers", "Trace"]),
-    module(
-        "Visualizer/History/TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
-        settings: [neverOptimized]),
     systemLibrary(
-        "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
+        "Visualizer/System/CGraphviz", pkgConfig: "libgvc",
         providers: [.apt(["libgraphviz-dev"]), .yum(["graphviz-devel"]), .brew(["graphviz"])]),
-    module("Visualizer/Drawing/Graphviz", dependencies: ["Bytes", "CGraphviz"], settings: [neverOptimized]),
-    cModule("Visualizer/Drawing/CEmbeddedFiles"),
-    module("Visualizer/Drawing/EmbeddedFiles", dependencies: ["CEmbeddedFiles"], settings: [neverOptimized]),
+    module("Visualizer/System/Graphviz", dependencies: ["Bytes", "CGraphviz"], settings: [neverOptimized]),
+    cModule("Visualizer/System/CEmbeddedFiles"),
+    module("Visualizer/System/EmbeddedFiles", dependencies: ["CEmbeddedFiles"], settings: [neverOptimized]),
     module(
-        "Visualizer/Drawing/Diagrams",
+        "Visualizer/History", dependencies: ["Bytes", "Disk", "EtcdAPI", "Identifiers", "Trace"], exclude: ["TLAExport"]
+    ),
+    module(
+        "Visualizer/History/TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "History"],
+        settings: [neverOptimized]),
+    module(
+        "Visualizer/Drawing",
         dependencies: [
-            "Bytes", "EmbeddedFiles", "Identifiers", "JSON", "ProjectVersion", "Trace", "TraceModel",
-        ], exclude: ["Code/ServerCode.md"]),
+            "Bytes", "EmbeddedFiles", "Identifiers", "JSON", "ProjectVersion", "Trace", "History",
+        ], exclude: ["Code/ServerCode.md", "StorageMap"]),
     module(
         "Visualizer/Drawing/StorageMap",
         dependencies: [
-            "BoltFile", "Bytes", "Diagrams", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
+            "BoltFile", "Bytes", "Drawing", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
             "RaftMessages", "WriteAheadLog",
         ]),
     module(
-        "Visualizer/Page/Replay",
-        dependencies: ["Bytes", "Diagrams", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "TraceModel"]),
-    module(
-        "Visualizer/Page/Prompts",
-        dependencies: ["Bytes", "Diagrams", "EtcdAPI", "GoText", "Identifiers", "Protobuf", "Trace", "TraceModel"],
+        "Visualizer/Commands",
+        dependencies: ["Bytes", "Drawing", "EtcdAPI", "GoText", "Identifiers", "Protobuf", "Trace", "History"],
         settings: [neverOptimized]),
+    module(
+        "Visualizer/Page/Replay",
+        dependencies: ["Bytes", "Drawing", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "History"]),
     module(
         "Visualizer/Page/Sandbox",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "Diagrams", "Disasters", "Disk", "EtcdAPI", "GoText", "Identifiers", "JSON",
-            "MVCC", "Member", "MemberStorage", "Membership", "Prompts", "Protobuf", "Raft", "RaftMessages",
-            "RandomGenerator", "Replay", "Salvage", "Simulation", "StorageMap", "Trace", "TraceModel", "Watch",
+            "Backend", "BoltFile", "Bytes", "Drawing", "Disasters", "Disk", "EtcdAPI", "GoText", "Identifiers", "JSON",
+            "MVCC", "Member", "MemberStorage", "Membership", "Commands", "Protobuf", "Raft", "RaftMessages",
+            "RandomGenerator", "Replay", "Salvage", "Simulation", "StorageMap", "Trace", "History", "Watch",
         ], settings: [neverOptimized]),
     module(
         "Visualizer/Incidents/KnownMessages", dependencies: ["Bytes", "EmbeddedFiles"], exclude: ["Messages.txt"],
@@ -431,27 +433,27 @@ let visualizer: [Target] = [
             "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
             "GzipCoding", "HTTP", "Identifiers", "JSON", "KnownMessages", "MVCC", "MemberStorage", "Membership",
             "OfflineData", "Protobuf", "RaftMessages", "Salvage", "StateMachine", "TLS", "ToolConnection", "Trace",
-            "TraceModel",
+            "History",
             "WriteAheadLog",
         ]),
     module(
         "Visualizer/Incidents/Diagnosis",
-        dependencies: ["Diagrams", "Evidence", "GoText", "Identifiers", "KnownMessages", "Trace", "TraceModel"],
+        dependencies: ["Drawing", "Evidence", "GoText", "Identifiers", "KnownMessages", "Trace", "History"],
         settings: [neverOptimized]),
     module(
-        "Visualizer/Kubernetes/KubernetesStory",
+        "Visualizer/KubernetesStory",
         dependencies: [
-            "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller", "Files",
-            "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Prompts",
-            "Protobuf", "Replay", "Trace", "TraceModel",
+            "Backend", "Bytes", "CommandTree", "Drawing", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller", "Files",
+            "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Commands",
+            "Protobuf", "Replay", "Trace", "History",
         ], exclude: ["Files"], settings: [neverOptimized]),
     executable(
         "Visualizer/Tools/visualizer",
         dependencies: [
-            "Bytes", "CommandTree", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
-            "Graphviz", "Identifiers", "KnownMessages", "KubernetesStory", "OfflineData", "ProjectVersion", "Prompts",
+            "Bytes", "CommandTree", "Diagnosis", "Drawing", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
+            "Graphviz", "Identifiers", "KnownMessages", "KubernetesStory", "OfflineData", "ProjectVersion", "Commands",
             "Replay",
-            "Simulation", "StorageMap", "TLAExport", "TLS", "Trace", "TraceModel",
+            "Simulation", "StorageMap", "TLAExport", "TLS", "Trace", "History",
         ], settings: [neverOptimized]),
 ]
 
@@ -481,9 +483,9 @@ let tools: [Target] = [
     executable(
         "Sources/Tools/playground",
         dependencies: [
-            "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
+            "Bytes", "CommandTree", "Drawing", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
             "GoText", "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "KubernetesStory", "OptionReader",
-            "ProjectVersion", "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
+            "ProjectVersion", "Commands", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "History", "etcd",
             "etcdctl", "etcdutl",
         ], settings: [neverOptimized]),
     executable(
@@ -584,7 +586,7 @@ let tests: [Target] = [
     testSuite(
         "Tests/Modules/Simulation/SimulationTests",
         dependencies: [
-            "Bytes", "Diagrams", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Bytes", "Drawing", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
             "Simulation", "TestSupport", "Trace",
         ], exclude: ["Scenarios"]),
     testSuite(
@@ -648,20 +650,20 @@ let tests: [Target] = [
         ], exclude: ["Golden"]),
     testSuite("Tests/Modules/Visualizer/GraphvizTests", dependencies: ["Bytes", "Graphviz"]),
     testSuite(
-        "Tests/Modules/Visualizer/TraceModelTests",
+        "Tests/Modules/Visualizer/HistoryTests",
         dependencies: [
             "Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TLAExport", "TestSupport", "Trace", "TraceModel",
+            "Simulation", "TLAExport", "TestSupport", "Trace", "History",
         ]),
     testSuite(
-        "Tests/Modules/Visualizer/DiagramsTests",
+        "Tests/Modules/Visualizer/DrawingTests",
         dependencies: [
-            "Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TestSupport", "Trace", "TraceModel",
+            "Bytes", "Drawing", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Simulation", "TestSupport", "Trace", "History",
         ], exclude: ["Golden"], settings: []),
     testSuite("Tests/Modules/Visualizer/SandboxTests", dependencies: ["RandomGenerator", "Sandbox", "TestSupport"]),
     testSuite("Tests/Modules/Tools/MessageGeneratorTests", dependencies: ["TestSupport"]),
-    testSuite("Tests/Modules/Visualizer/visualizerTests", dependencies: ["Diagrams", "Simulation", "TestSupport"]),
+    testSuite("Tests/Modules/Visualizer/visualizerTests", dependencies: ["Drawing", "Simulation", "TestSupport"]),
     testSuite(
         "Tests/Modules/Benchmarks/LogBenchmarks",
         dependencies: [

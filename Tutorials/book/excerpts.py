@@ -12,7 +12,7 @@ below it.
     python from=x.py                              lines you paste in yourself. They must appear in the file,
                                                   ignoring indentation
 
-The functions that the visualizer shows with `--code` are excerpts too, in Visualizer/Drawing/Diagrams/Code.
+The functions that the visualizer shows with `--code` are excerpts too, in Visualizer/Drawing/Code.
 
 Our Swift files are formatted with `swift format`, so we can assume a declaration ends at the first closing brace with
 the same indentation.

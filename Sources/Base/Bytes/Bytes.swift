@@ -14,7 +14,7 @@
 // checksums and hashes (Checksum, Fingerprint).
 //
 // We keep unsafe code to a few modules. Apart from two test harnesses, pointers are only allowed here, in Containers,
-// in EmbeddedFiles and in the C library wrappers (Sources/System and Visualizer/Drawing/Graphviz). Everything else uses
+// in EmbeddedFiles and in the C library wrappers (Sources/System and Visualizer/System/Graphviz). Everything else uses
 // the types above, which bounds-check every access, even in release builds.
 //
 // File headers use the same labels throughout the project. RULES lists invariants, each with a name such as Bytes-V1

@@ -25,7 +25,7 @@ extension SavedDatabase {
         defer { withExtendedLifetime(backend) {} }
 
         // The history is ordered by revision rather than by key, so we scan it from the start and keep the last match.
-        var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
+        var history = try RevisionCursor(of: backend, from: KeyRevision(main: .zero, sub: 0))
         var last: LastVersion?
         while history.isValid {
             let revision = history.stored.revision.main

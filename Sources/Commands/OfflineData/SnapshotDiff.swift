@@ -52,7 +52,7 @@ extension SavedDatabase {
         var keys: [ByteSlice: KeyRevision] = [:]
         let backend = try backend()
         defer { withExtendedLifetime(backend) {} }
-        var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
+        var history = try RevisionCursor(of: backend, from: KeyRevision(main: .zero, sub: 0))
         while history.isValid {
             let key = ByteSlice(copying: try history.keyValue().key)
 
@@ -79,8 +79,8 @@ extension SavedDatabase {
         let theirBackend = try other.backend()
         defer { withExtendedLifetime(ourBackend) {} }
         defer { withExtendedLifetime(theirBackend) {} }
-        var ours = try History(of: ourBackend, from: KeyRevision(main: .zero, sub: 0))
-        var theirs = try History(of: theirBackend, from: KeyRevision(main: .zero, sub: 0))
+        var ours = try RevisionCursor(of: ourBackend, from: KeyRevision(main: .zero, sub: 0))
+        var theirs = try RevisionCursor(of: theirBackend, from: KeyRevision(main: .zero, sub: 0))
 
         // A change that only one file has proves nothing, since the other may have compacted it away.
         while ours.isValid, theirs.isValid {
@@ -118,8 +118,8 @@ extension SavedDatabase {
     }
 }
 
-extension History {
-    fileprivate func hasSameChange(as other: History) throws -> Bool {
+extension RevisionCursor {
+    fileprivate func hasSameChange(as other: RevisionCursor) throws -> Bool {
         let ours = try keyValue()
         let theirs = try other.keyValue()
         return stored.isTombstone == other.stored.isTombstone && ours.key == theirs.key && ours.value == theirs.value

@@ -17,7 +17,8 @@
 //     where an append may end                       neither, since they have no bootstrap entries
 //
 // Skip the lines that begin with `if has`: they let a test replace the decision by a wrong one (Flaws.swift), and are
-// never true in the server. Tutorials/concepts/why-each-rule-exists.md shows the disaster that follows from each wrong decision.
+// never true in the server. Tutorials/concepts/why-each-rule-exists.md shows the disaster that follows from each wrong
+// decision.
 //
 // IN ETCD    log.go in the raft library: isUpToDate, maybeCommit.
 // READ NEXT  Durability.swift

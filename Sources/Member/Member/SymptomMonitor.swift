@@ -72,8 +72,8 @@ struct SymptomMonitor {
         trace.emit(SymptomObserved(symptom: .connectionLost, peer: peer, active: false, milliseconds: 0))
     }
 
-    /// Updates the waits at the end of a turn, and reports those that are overdue. `alarms` is nil if they can't be read
-    /// because of a background job.
+    /// Updates the waits at the end of a turn, and reports those that are overdue. `alarms` is nil if they can't be
+    /// read because of a background job.
     mutating func finishTurn(_ consensus: borrowing ConsensusHalf, alarms: [AlarmMember]?, _ output: borrowing Output) {
         now = consensus.now
         checkOwnProcess()

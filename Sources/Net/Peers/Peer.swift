@@ -332,8 +332,8 @@ final class Peer {
         return count
     }
 
-    /// Tells the delegate if the peer has just connected, disconnected or failed to reconnect. Call it whenever a stream
-    /// opens, closes or can't be opened.
+    /// Tells the delegate if the peer has just connected, disconnected or failed to reconnect. Call it whenever a
+    /// stream opens, closes or can't be opened.
     func updateConnectionState() {
         let wasConnected = connectedSince != nil
         let isConnected = openStreamCount > 0

@@ -24,7 +24,7 @@ extension Backend {
     /// Returns every write that hasn't been compacted away, oldest first.
     package func storedWrites() throws(StoreError) -> [StoredWrite] {
         var writes: [StoredWrite] = []
-        var cursor = try History(of: self, from: KeyRevision(main: .zero, sub: 0))
+        var cursor = try RevisionCursor(of: self, from: KeyRevision(main: .zero, sub: 0))
         while cursor.isValid {
             let keyValue = try cursor.keyValue()
             let value = cursor.stored.isTombstone ? nil : keyValue.value.lossyText

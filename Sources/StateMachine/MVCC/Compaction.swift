@@ -223,7 +223,7 @@ extension Store {
         // too, so the repeated compaction makes the same decisions.
         var obsolete: [StoredKey] = []
         var next: KeyRevision?
-        var history = try History(of: backend, from: first)
+        var history = try RevisionCursor(of: backend, from: first)
         var examined = 0
         while history.isValid, history.stored.revision.main <= compaction.target {
             if budget.isSpent {
@@ -254,7 +254,7 @@ extension Store {
     }
 
     /// Whether the revision under the cursor survives the compaction. Also adds it to the hash if it belongs there.
-    private mutating func keeps(_ history: History) throws(StoreError) -> Bool {
+    private mutating func keeps(_ history: RevisionCursor) throws(StoreError) -> Bool {
         // etcd builds a set of the revisions to keep, but we can just ask the index. It has already been trimmed, so it
         // holds at most one change up to C for each key, and that's the one to keep.
         let stored = history.stored

@@ -52,7 +52,7 @@ package struct KeyspaceHash: Hashable, Sendable {
     }
 }
 
-extension History {
+extension RevisionCursor {
     /// Returns `hash` with the current revision's key and value added to it.
     func added(to hash: UInt32) -> UInt32 {
         CRC32C.checksum(value, continuing: CRC32C.checksum(storedBytes, continuing: hash))
@@ -188,7 +188,7 @@ extension Store {
     private func hashFile(
         _ cursor: HashCursor, from first: KeyRevision, in backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) {
-        var history = try History(of: backend, from: first)
+        var history = try RevisionCursor(of: backend, from: first)
         while history.isValid, history.stored.revision.main <= cursor.result.revision {
             if budget.isSpent {
                 cursor.phase = .file(next: history.stored.revision)
@@ -207,7 +207,7 @@ extension Store {
     }
 
     /// Whether the revision under `history`, which is at most R, belongs in the hash. See the table in the file header.
-    private func isIncluded(_ history: History, _ cursor: HashCursor) throws(StoreError) -> Bool {
+    private func isIncluded(_ history: RevisionCursor, _ cursor: HashCursor) throws(StoreError) -> Bool {
         let stored = history.stored
 
         // Compaction hasn't touched anything after C, so every member has it.

@@ -21,7 +21,7 @@
 // COST     O(n log n) for n operations without nesting. Each nested transaction re-sorts the deleted ranges. Checking a
 //          single put, as in most Kubernetes transactions, doesn't allocate.
 // IN ETCD    server/etcdserver/api/v3rpc/key.go: checkTxnRequest, checkIntervals.
-// READ NEXT  History.swift: iterating over the stored revisions.
+// READ NEXT  RevisionCursor.swift: iterating over the stored revisions.
 
 import Bytes
 import Containers

@@ -61,8 +61,8 @@ extension Membership {
     }
 
     /// Whether the database comes from another cluster: it has applied some of `entries`, which follow this membership,
-    /// and should list this member by then, but doesn't. Before storage version 3.6, its list proves nothing. Nor can we
-    /// tell if both clusters were created with the same flags, which gives their members the same IDs.
+    /// and should list this member by then, but doesn't. Before storage version 3.6, its list proves nothing. Nor can
+    /// we tell if both clusters were created with the same flags, which gives their members the same IDs.
     package func isForeign(_ backend: borrowing Backend, after entries: [Entry]) throws(BoltError) -> Bool {
         let index = backend.applied.index
         let applied = Array(entries.prefix { $0.index <= index })

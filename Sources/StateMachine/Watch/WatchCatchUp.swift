@@ -218,7 +218,7 @@ extension WatchHub {
         _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend, _ budget: inout Budget,
         limit: Int
     ) throws(StoreError) -> SliceEnd {
-        var history = try History(backend, from: watchers[scan.readers[0].watcher].next)
+        var history = try RevisionCursor(backend, from: watchers[scan.readers[0].watcher].next)
         let start = budget.spent
         while history.isValid {
             // A slice can only end between revisions, or a client could see half a transaction (Watch-W1). We always

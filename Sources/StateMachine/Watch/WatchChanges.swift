@@ -1,7 +1,7 @@
 // WatchChanges.swift: reading events from the store's history.
 //
 // Watches don't need an event log of their own. The backend (the database file) keeps changes sorted by revision, so a
-// scan (MVCC/History.swift) yields every change since the last compaction, in order. A put is even stored in the
+// scan (MVCC/RevisionCursor.swift) yields every change since the last compaction, in order. A put is even stored in the
 // encoding that its event uses:
 //
 //     revision _ sub revision  stored value                       event
@@ -40,7 +40,7 @@ struct WatchChange {
     private(set) var hasLoadedPrevious = false
 
     /// Reads the change at the current position of `history`.
-    init(_ history: History) throws(StoreError) {
+    init(_ history: RevisionCursor) throws(StoreError) {
         let stored = history.stored
         let keyValue = try history.keyValue()
         revision = stored.revision.main
@@ -71,7 +71,7 @@ struct WatchChange {
     }
 }
 
-extension History {
+extension RevisionCursor {
     /// Starts a scan at the first change in `revision` or later.
     init(_ backend: borrowing Backend, from revision: Revision) throws(StoreError) {
         try self.init(of: backend, from: KeyRevision(main: revision, sub: 0))

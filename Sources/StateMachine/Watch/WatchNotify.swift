@@ -47,7 +47,7 @@ extension WatchHub {
         defer { self.batch = batch.emptied() }
 
         // Go through the new revisions in order, one at a time.
-        var history = try History(backend, from: notified.next)
+        var history = try RevisionCursor(backend, from: notified.next)
         while history.isValid {
             if budget.isSpent { return .unfinished }
 
@@ -71,7 +71,7 @@ extension WatchHub {
     /// Fills `batch` with one revision's changes and the synced watchers that should get them. If `cost` runs out, the
     /// batch may be incomplete and must not be sent.
     private mutating func matchSynced(
-        for revision: Revision, _ history: inout History, _ store: borrowing Store, _ backend: borrowing Backend,
+        for revision: Revision, _ history: inout RevisionCursor, _ store: borrowing Store, _ backend: borrowing Backend,
         _ cost: inout Budget, into batch: inout EventBatch
     ) throws(StoreError) {
         batch.removeChanges()

@@ -13,9 +13,9 @@
 // READ NEXT  PromptDispatch.swift
 
 import CommandTree
+import Commands
 import EventLoop
 import OptionReader
-import Prompts
 
 /// The playground's own options, and the command to run.
 struct Arguments {

@@ -4,10 +4,10 @@
 //
 // READ NEXT  StateFiles.swift
 
+import Commands
 import Disk
 import EtcdAPI
 import Files
-import Prompts
 
 /// Why a command failed. Where possible, the message also says what to do next.
 struct PlaygroundError: Error, CustomStringConvertible {

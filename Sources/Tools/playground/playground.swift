@@ -20,10 +20,10 @@
 //
 // READ NEXT  Arguments.swift
 
+import Commands
 import EtcdCaller
 import Files
 import ProjectVersion
-import Prompts
 
 @main
 enum Playground {

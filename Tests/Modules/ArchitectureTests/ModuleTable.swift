@@ -16,7 +16,7 @@ struct Module: Hashable {
     let imports: Set<String>
 
     /// The name of the layer, without its parent directories.
-    var layer: String { directory.split(separator: "/").dropLast().last.map(String.init) ?? directory }
+    var layer: String { String(directory.split(separator: "/")[1]) }
 }
 
 struct ModuleTable {
@@ -28,8 +28,8 @@ struct ModuleTable {
     ]
     /// Prefixes of the paths where `unsafe` is allowed.
     static let unsafePaths = [
-        "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Drawing/Graphviz/",
-        "Visualizer/Drawing/EmbeddedFiles/", "Tests/Processes/Fuzzing/",
+        "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/System/Graphviz/",
+        "Visualizer/System/EmbeddedFiles/", "Tests/Processes/Fuzzing/",
         "Tests/Processes/WholeServer/SimulatedKernel/",
     ]
 
@@ -42,7 +42,10 @@ struct ModuleTable {
             })
     }
 
-    func module(of path: String) -> Module? { modules.values.first { path.hasPrefix($0.directory + "/") } }
+    /// The module that a file belongs to. If one module's directory is inside another's, that's the inner one.
+    func module(of path: String) -> Module? {
+        modules.values.filter { path.hasPrefix($0.directory + "/") }.max { $0.directory.count < $1.directory.count }
+    }
 
     /// Whether the file at `path` is in a module that must not use clocks, randomness, threads or I/O.
     func isPure(_ path: String) -> Bool {

@@ -18,7 +18,9 @@ enum PackageRules {
             "Client",
             "Server", "Commands", "Compatibility",
         ].map { "Sources/\($0)/" }
-        + ["History", "Drawing", "Page", "Incidents", "Kubernetes", "Tools"].map { "Visualizer/\($0)/" }
+        + ["System", "History", "Drawing", "Commands", "Page", "Incidents", "KubernetesStory", "Tools"].map {
+            "Visualizer/\($0)/"
+        }
         + ["Sources/Tools/", "Tests/"]
 
     /// Returns one sentence for each violation. `page` is the text of modules.md.
@@ -29,7 +31,7 @@ enum PackageRules {
         for target in targets {
             // Layers must be in order, and a target can only depend on targets listed before it. Together, these keep a
             // lower layer from importing a higher one. A path outside every layer gets -1, which always fails.
-            let layer = layers.firstIndex(where: target.path.hasPrefix) ?? -1
+            let layer = layers.firstIndex(where: (target.path + "/").hasPrefix) ?? -1
             if layer < lastLayer {
                 problems.append("\(target.name) is in \(target.path), which is out of order or no layer")
             }

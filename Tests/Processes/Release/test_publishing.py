@@ -72,7 +72,7 @@ def test_only_the_tag_of_the_current_version_can_be_released():
 @pytest.fixture
 def set_repository(tmp_path):
     """Runs the command in a copy of the pages, and returns their text."""
-    for directory in "Tutorials", "Visualizer/Page/Browser", "Visualizer/Pictures", ".github":
+    for directory in "Tutorials", "Visualizer/Page/JavaScript/Cluster", "Visualizer/Pictures", ".github":
         shutil.copytree(f"{CHECKOUT}/{directory}", tmp_path / directory)
     shutil.copy(f"{CHECKOUT}/README.md", tmp_path)
 

@@ -55,7 +55,7 @@ def original_trace(number):
     """Returns the trace of the demo at this index, or a real server's trace for any higher index."""
     if number < len(DEMOS):
         return visualizer("demo", DEMOS[number], "--format", "ndjson").stdout
-    return pathlib.Path(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson").read_text()
+    return pathlib.Path(CHECKOUT, "Tests/Modules/Visualizer/DrawingTests/Golden/real-node.ndjson").read_text()
 
 
 def numeric_fields(value):

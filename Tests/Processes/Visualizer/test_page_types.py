@@ -1,4 +1,4 @@
-"""test_page_types.py: the JSON that Swift sends to the pages matches the types in Visualizer/Page/Types.
+"""test_page_types.py: the JSON that Swift sends to the pages matches the types in Visualizer/Page/JavaScript/Types.
 
 The type checker can't see across that boundary, so we paste real output into a module as a typed literal and check it.
 That catches missing fields, undeclared fields and unexpected values.

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.prerelease
 #: The diagrams that every trace has.
 CLUSTER_DIAGRAMS = ["election", "replication", "timeline"]
 DIAGRAMS = [*CLUSTER_DIAGRAMS, "write", "read", "mvcc"]
-REAL_TRACE = os.path.join(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson")
+REAL_TRACE = os.path.join(CHECKOUT, "Tests/Modules/Visualizer/DrawingTests/Golden/real-node.ndjson")
 INTEGER_LIMITS = [2**31, 2**63 - 1, 2**63, 2**64 - 1]
 #: Command lines that have caused a crash.
 REGRESSIONS = ["demo leader-dies --diagram timeline --members n1 --details --time 0.3-0.31"]

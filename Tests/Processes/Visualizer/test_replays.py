@@ -448,7 +448,7 @@ def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(brows
 
 
 def test_the_sources_of_the_page_are_short_and_parse_no_text_as_html():
-    files = list(Path(CHECKOUT, "Visualizer/Page/ReplayPage").rglob("*.*"))
+    files = list(Path(CHECKOUT, "Visualizer/Page/JavaScript/ReplayViewer").rglob("*.*"))
     assert files, "found no sources"
     for file in files:
         source = file.read_text()

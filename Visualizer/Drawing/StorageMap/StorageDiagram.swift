@@ -12,7 +12,7 @@
 //
 // Dimensions are in points.
 
-package import Diagrams
+package import Drawing
 
 extension StorageMap {
     /// Screen readers get the report's text form, wrapped at this many columns.

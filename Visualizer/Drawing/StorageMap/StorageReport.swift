@@ -13,7 +13,7 @@
 // READ NEXT  StorageText.swift
 
 import Bytes
-import Diagrams
+import Drawing
 import GoText
 
 struct StorageReport {

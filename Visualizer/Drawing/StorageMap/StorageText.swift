@@ -11,7 +11,7 @@
 //
 // READ NEXT  StorageDiagram.swift
 
-package import Diagrams
+package import Drawing
 
 extension StorageMap {
     /// Returns the report as text for a terminal that's `width` columns wide.

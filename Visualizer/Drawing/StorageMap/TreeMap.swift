@@ -16,7 +16,7 @@
 
 import BoltFile
 package import Bytes
-import Diagrams
+import Drawing
 import EtcdAPI
 import Identifiers
 import MVCC

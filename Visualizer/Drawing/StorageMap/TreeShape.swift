@@ -12,7 +12,7 @@
 //
 // READ NEXT  StorageReport.swift
 
-import Diagrams
+import Drawing
 
 /// A box in the diagram, together with the boxes below it.
 struct TreeShape {

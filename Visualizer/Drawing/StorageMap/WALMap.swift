@@ -8,8 +8,8 @@
 // READ NEXT  TreeMap.swift
 
 package import Bytes
-import Diagrams
 package import Disk
+import Drawing
 import EtcdAPI
 import Identifiers
 import Protobuf

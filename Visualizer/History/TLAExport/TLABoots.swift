@@ -14,9 +14,9 @@
 //
 // READ NEXT  TLAMessages.swift
 
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 extension TLAExport {
     /// Writes the lines for the `raft-started` at index `event` in the history.

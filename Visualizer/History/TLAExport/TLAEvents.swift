@@ -19,9 +19,9 @@
 //
 // READ NEXT  TLABoots.swift
 
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 extension TLAExport {
     /// Writes the lines for the event at this index in the history.

@@ -20,10 +20,10 @@
 // READ NEXT  TLAEvents.swift
 
 package import Bytes
+package import History
 import Identifiers
 import JSON
 import Trace
-package import TraceModel
 
 /// A history, translated into a trace for the specification's checker. Events are indexes into the history.
 package struct TLAExport: ~Copyable {

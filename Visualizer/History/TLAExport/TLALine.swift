@@ -19,13 +19,13 @@
 //     msg        the message, if one is sent or received
 //     prop       for ChangeConf the proposed changes; for ApplyConfChange the new voters
 //
-// This is the last file in the reading order. Next module: Diagrams/Diagrams.swift.
+// This is the last file in the reading order. Next module: Drawing/Drawing.swift.
 
 import Bytes
+import History
 import Identifiers
 import JSON
 import Trace
-import TraceModel
 
 /// The specification's names for transitions.
 package enum TLAName: String, Hashable, Sendable, CaseIterable {

@@ -10,9 +10,9 @@
 //
 // READ NEXT  TLALine.swift
 
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 /// One member's state, as of the lines written so far.
 struct MemberState {

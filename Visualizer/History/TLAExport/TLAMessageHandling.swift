@@ -9,9 +9,9 @@
 //
 // READ NEXT  TLAMemberState.swift
 
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 extension TLAExport {
     /// The send event of the oldest matching message that's on its way to a member, or nil if there's none. Ignores

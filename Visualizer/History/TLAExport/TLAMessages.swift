@@ -18,9 +18,9 @@
 // SHOWN BY   TLAExportTests
 // READ NEXT  TLAReconstruction.swift
 
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 extension TLAExport {
     // MARK: - Sending

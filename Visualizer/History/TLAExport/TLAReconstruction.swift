@@ -21,9 +21,9 @@
 // SHOWN BY   TLAExportTests
 // READ NEXT  TLAMessageHandling.swift
 
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 extension TLAExport {
     /// A cap on how many terms or entries we reconstruct at once, since a corrupt trace could claim any number.

@@ -6,7 +6,7 @@
 //
 // READ NEXT  Remedy.swift
 
-import Diagrams
+import Drawing
 import Evidence
 
 /// The cluster's membership and health at the point where the evidence ends.

@@ -13,10 +13,10 @@
 //
 // READ NEXT  NewClusterChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
+import History
 import KnownMessages
-import TraceModel
 
 /// The beginning of a new cluster, and how it relates to the other clusters in the sources.
 struct ClusterStart {

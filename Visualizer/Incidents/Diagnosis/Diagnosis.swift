@@ -22,7 +22,7 @@
 //          Every threshold has a name or a comment that explains it.
 // READ NEXT  Finding.swift
 
-import Diagrams
+import Drawing
 package import Evidence
 import KnownMessages
 

@@ -6,7 +6,7 @@
 //
 // READ NEXT  ReportSections.swift
 
-import Diagrams
+import Drawing
 import Evidence
 
 package struct IncidentReport {

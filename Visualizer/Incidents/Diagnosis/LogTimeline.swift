@@ -9,11 +9,11 @@
 //
 // So after a process's last line we draw its role as inferred, and only until another member's log casts doubt on it.
 
-package import Diagrams
+package import Drawing
 package import Evidence
+package import History
 import Identifiers
 import Trace
-package import TraceModel
 
 /// Converts seconds since 1970 to a timeline moment in nanoseconds. Logs can contain any date, so we clamp it to fit.
 private func moment(_ seconds: Double) -> Int64 {

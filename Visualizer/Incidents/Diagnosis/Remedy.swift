@@ -14,7 +14,7 @@
 //
 // READ NEXT  Placeholders.swift
 
-import Diagrams
+import Drawing
 import Evidence
 import KnownMessages
 

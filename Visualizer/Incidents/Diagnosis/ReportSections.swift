@@ -6,7 +6,7 @@
 //
 // READ NEXT  LogTimeline.swift
 
-import Diagrams
+import Drawing
 import Evidence
 import KnownMessages
 

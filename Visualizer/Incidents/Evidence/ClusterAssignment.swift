@@ -16,8 +16,8 @@
 //
 // READ NEXT  MessagePattern.swift
 
+package import History
 import Trace
-package import TraceModel
 
 /// Where a process's data came from.
 package enum DataOrigin {

@@ -20,6 +20,7 @@ package import CommandTree
 import Disk
 import EtcdAPI
 import Files
+package import History
 package import Identifiers
 import MVCC
 import OfflineData
@@ -27,7 +28,6 @@ import Protobuf
 import RaftMessages
 import StateMachine
 import Trace
-package import TraceModel
 import WriteAheadLog
 
 package struct KeyReader: KeySource {
@@ -122,7 +122,7 @@ package struct KeyReader: KeySource {
         _ backend: borrowing Backend, from start: KeyRevision, while isInRange: (KeyRevision) -> Bool,
         visit: (KeyRevision, ByteView) -> Void
     ) throws(StoreError) {
-        var history = try History(of: backend, from: start)
+        var history = try RevisionCursor(of: backend, from: start)
         var count = 0
         while history.isValid, isInRange(history.stored.revision) {
             // A record without a key is the placeholder that `--bump-revision` leaves.
@@ -139,7 +139,7 @@ package struct KeyReader: KeySource {
     }
 
     private func record(at position: KeyRevision, in backend: borrowing Backend) throws(StoreError) -> Keyspace.Record {
-        let history = try History(of: backend, from: position)
+        let history = try RevisionCursor(of: backend, from: position)
         let keyValue = try history.keyValue()
 
         var written = RevisionWritten()

@@ -8,8 +8,8 @@
 
 package import Bytes
 package import CommandTree
+package import History
 package import Identifiers
-package import TraceModel
 
 /// The keys to read.
 package enum KeyChoice {

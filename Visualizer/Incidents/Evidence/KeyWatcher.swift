@@ -14,10 +14,10 @@ package import CommandTree
 import EtcdAPI
 package import EtcdCaller
 import GRPC
+package import History
 package import Identifiers
 import ToolConnection
 import Trace
-package import TraceModel
 
 package struct KeyWatcher: KeySource {
     /// One event, without most of its values.

@@ -5,7 +5,7 @@
 //
 // READ NEXT  ClusterAssignment.swift
 
-import TraceModel
+import History
 
 /// One process of one member.
 package final class LoggedProcess {

@@ -20,7 +20,7 @@ import Disk
 import EtcdCaller
 import Files
 import GzipCoding
-import TraceModel
+import History
 
 package struct EvidenceError: Error, CustomStringConvertible {
     package let description: String

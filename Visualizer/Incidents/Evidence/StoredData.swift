@@ -237,7 +237,7 @@ package struct StoredData {
     }
 
     private mutating func readKeyHistory(_ backend: borrowing Backend) throws {
-        var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
+        var history = try RevisionCursor(of: backend, from: KeyRevision(main: .zero, sub: 0))
         while history.isValid {
             let keyValue = try history.keyValue()
             let change = Change(

@@ -15,13 +15,13 @@ import CommandTree
 import Disk
 import EtcdAPI
 import Files
+package import History
 import Identifiers
 import Membership
 import OfflineData
 import Protobuf
 import RaftMessages
 import Salvage
-package import TraceModel
 import WriteAheadLog
 
 extension StoredLogs {

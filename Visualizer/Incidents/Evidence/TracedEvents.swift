@@ -15,10 +15,10 @@
 import Bytes
 import Disk
 import GoText
+import History
 import Identifiers
 import KnownMessages
 import Trace
-import TraceModel
 
 /// Identifies a process across its trace files. A new cluster can repeat both the member's ID and its epoch.
 struct TracedProcess: Hashable {

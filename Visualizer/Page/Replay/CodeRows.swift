@@ -5,9 +5,9 @@
 //
 // READ NEXT  ReplayPage.swift
 
-import Diagrams
+import Drawing
+import History
 import JSON
-import TraceModel
 
 struct CodeRows: Sendable {
     /// Nil if the page didn't ask for code.

@@ -13,9 +13,9 @@
 //
 // READ NEXT  HeadlineRows.swift
 
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 struct ElectionTimer: Sendable {
     private var tickMilliseconds = 0

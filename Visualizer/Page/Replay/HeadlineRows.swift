@@ -7,10 +7,10 @@
 // SHOWN BY   SandboxTests, which check each caption against the state of the members and links
 // READ NEXT  StoreRows.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 struct HeadlineRows: Sendable {
     private struct Headline: Sendable {

@@ -8,10 +8,10 @@
 //
 // READ NEXT  RingRows.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 /// Collects the rows for the page's member and log views.
 struct MemberRows: Sendable {

@@ -6,10 +6,10 @@
 //
 // READ NEXT  CodeRows.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 /// Collects the questions. Each is a row that lasts from the event that asks it through the event that answers it.
 struct QuestionRows: Sendable {

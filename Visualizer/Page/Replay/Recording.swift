@@ -15,11 +15,11 @@
 //
 // READ NEXT  ReplayContext.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import JSON
 import Trace
-import TraceModel
 
 /// All the rows about one run.
 struct Recording: Sendable {

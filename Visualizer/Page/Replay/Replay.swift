@@ -4,7 +4,7 @@
 //
 //     CausalHistory --Recording--> tables --JSON-----------.
 //                                                          +--> a single file that works offline
-//     ReplayPage: HTML, CSS, JavaScript -------------------'
+//     JavaScript/ReplayViewer: HTML, CSS, JavaScript ------'
 //
 // The page itself draws no conclusions about the cluster. This module computes everything in advance, using the same
 // code as the diagrams, and stores it in tables. The events are numbered in the order of the event list, and each row
@@ -22,9 +22,9 @@
 // READ NEXT  Table.swift
 
 import Bytes
-package import Diagrams
+package import Drawing
+package import History
 import JSON
-package import TraceModel
 
 /// A history, prepared for the page.
 package struct Replay: Sendable {

@@ -6,10 +6,10 @@
 //
 // READ NEXT  MemberRows.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 /// A history with its events numbered in the order that the page shows them.
 struct ReplayContext: Sendable {

@@ -2,7 +2,7 @@
 //
 // A replay has to work offline as one file, but its JavaScript is written as separate modules. Instead of using a
 // bundler, we generate an import map that maps each module's file name to a `data:` URL containing its source. The
-// modules then import each other as usual. They're in the ReplayPage directory:
+// modules then import each other as usual. They're in JavaScript/ReplayViewer:
 //
 //     Start.js         reads the data and connects the parts
 //     Model/           decodes the rows (ChapterRows.js) and computes the scene at any time (ClusterAnimation.js)

@@ -9,10 +9,10 @@
 //          says how to make a replay that follows them.
 // READ NEXT  QuestionRows.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 /// Collects the rows for the page's request view.
 struct RequestRows: Sendable {

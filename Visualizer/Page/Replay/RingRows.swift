@@ -7,10 +7,10 @@
 // SHOWN BY   test_cluster_in_browser.py, which compares each timer with the timeout that ends it
 // READ NEXT  ElectionTimer.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 struct RingRows: Sendable {
     /// The periods for which the history has no messages.

@@ -9,10 +9,10 @@
 //
 // READ NEXT  RequestRows.swift
 
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 /// Collects the rows for the page's key view.
 struct StoreRows: Sendable {

@@ -7,7 +7,8 @@
 // READ NEXT  TracePruning.swift
 
 import Bytes
-import Diagrams
+import Drawing
+import History
 import Identifiers
 import JSON
 import Member
@@ -15,7 +16,6 @@ import Raft
 import Replay
 import Simulation
 import Trace
-import TraceModel
 
 extension Sandbox {
     /// The Raft log entry that a client request turned into.

@@ -6,9 +6,9 @@
 //
 // READ NEXT  LostWriteDetector.swift
 
-import Prompts
+import Commands
+import History
 import Simulation
-import TraceModel
 
 /// The state of a `load` command in progress, shared by its scheduled events.
 final class RunningLoad {

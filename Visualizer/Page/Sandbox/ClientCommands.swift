@@ -12,11 +12,11 @@
 // READ NEXT  AutomaticRequests.swift
 
 import Bytes
+import Commands
 import EtcdAPI
 import Identifiers
 import Member
 import Membership
-import Prompts
 import Protobuf
 import Raft
 import Simulation

@@ -8,9 +8,9 @@
 //
 // READ NEXT  MembershipCommands.swift
 
-import Diagrams
+import Commands
+import Drawing
 import Identifiers
-import Prompts
 import Raft
 import RaftMessages
 import Simulation

@@ -17,8 +17,8 @@
 // READ NEXT  MachineCommands.swift
 
 import Bytes
-import Diagrams
 import Disk
+import Drawing
 import Identifiers
 import JSON
 import RandomGenerator

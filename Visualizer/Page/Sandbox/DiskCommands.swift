@@ -9,9 +9,9 @@
 // READ NEXT  DiskAnimation.swift
 
 import Bytes
+import Commands
 import Disk
 import Identifiers
-import Prompts
 import Simulation
 import StorageMap
 

@@ -7,12 +7,12 @@
 //
 // READ NEXT  Animation.swift
 
-import Diagrams
+import Commands
+import Drawing
+import History
 import Identifiers
-import Prompts
 import Simulation
 import Trace
-import TraceModel
 
 extension Sandbox {
     private static let defaultColumns = 80

@@ -13,11 +13,11 @@
 // READ NEXT  ClientCommands.swift
 
 import Bytes
+import Commands
 import EtcdAPI
 import Identifiers
 import Member
 import Membership
-import Prompts
 import Protobuf
 import Raft
 import Simulation

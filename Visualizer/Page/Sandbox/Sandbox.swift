@@ -7,7 +7,7 @@
 //     "put x 1" --> ClientCommands.swift -------^                 +--> Animation.swift --> the page in the browser
 //                      '--> what etcdctl would print -------------'
 //
-// The stories, sandbox and challenges in Visualizer/Page/Browser all use this class. It never reads a real clock, so
+// The stories, sandbox and challenges in JavaScript/Cluster all use this class. It never reads a real clock, so
 // it's deterministic: the same setup and the same timestamped commands always produce the same run. The page keeps
 // those commands in its URL, so a link is enough to reproduce a run.
 //
@@ -17,12 +17,12 @@
 // SHOWN BY   SandboxTests, test_cluster_in_browser.py
 // READ NEXT  Setup.swift
 
+import Commands
+import History
 import Identifiers
 import Member
-import Prompts
 import Raft
 import Simulation
-import TraceModel
 import Watch
 
 package final class Sandbox {

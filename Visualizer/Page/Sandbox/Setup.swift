@@ -6,10 +6,10 @@
 //
 // READ NEXT  CommandDispatch.swift
 
+package import Commands
 import Disasters
 import Member
 import Membership
-package import Prompts
 import Raft
 import Simulation
 

@@ -7,12 +7,12 @@
 // READ NEXT  SourceRouting.swift
 
 import CommandTree
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Files
 import KnownMessages
 import ProjectVersion
-import Prompts
 
 extension Visualizer {
     /// Runs a command line, given without the program name.

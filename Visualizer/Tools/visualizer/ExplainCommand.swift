@@ -9,12 +9,12 @@
 // The exit code of `explain` reflects its outcome, so that a script can't mistake "cannot tell" for "healthy".
 
 import Bytes
+import Commands
 import Diagnosis
-import Diagrams
+import Drawing
 import Evidence
 import Files
-import Prompts
-import TraceModel
+import History
 
 extension Visualizer {
     /// Limits on a text report's width, in columns. `--width` can override the maximum.

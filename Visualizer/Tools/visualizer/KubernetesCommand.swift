@@ -9,11 +9,11 @@
 // A write that loses a conflict creates no revision, so those only appear if you also supply the members' traces.
 
 import Bytes
-import Diagrams
+import Commands
+import Drawing
 import EtcdCaller
 import Files
 import KubernetesStory
-import Prompts
 import TLS
 
 extension Visualizer {

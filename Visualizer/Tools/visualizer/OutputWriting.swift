@@ -7,12 +7,12 @@
 // READ NEXT  ScenarioDemo.swift
 
 import Bytes
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Evidence
 import Files
 import Graphviz
-import Prompts
 
 extension Visualizer {
     /// The width of text output, in columns, when neither `--width` nor a terminal determines it.

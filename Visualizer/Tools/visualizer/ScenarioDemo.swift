@@ -8,11 +8,11 @@
 //
 // READ NEXT  WithoutRuleDemo.swift
 
-import Diagrams
+import Commands
+import Drawing
 import Files
-import Prompts
+import History
 import Simulation
-import TraceModel
 
 extension Visualizer {
     /// The seed that applies without `--seed`.

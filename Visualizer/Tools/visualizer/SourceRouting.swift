@@ -10,12 +10,12 @@
 //
 // READ NEXT  TraceLoading.swift
 
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Evidence
 import Files
-import Prompts
-import TraceModel
+import History
 
 extension Visualizer {
     static func drawDiagram(_ kind: DiagramKind, _ command: DrawCommand) throws(Failure) {

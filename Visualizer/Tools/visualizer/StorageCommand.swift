@@ -7,10 +7,10 @@
 // pages could change while we're reading them.
 
 import Bytes
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Files
-import Prompts
 import StorageMap
 
 extension Visualizer {

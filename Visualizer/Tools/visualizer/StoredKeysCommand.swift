@@ -9,14 +9,14 @@
 
 import Bytes
 import CommandTree
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Evidence
 import Files
+import History
 import Identifiers
 import OfflineData
-import Prompts
-import TraceModel
 
 extension Visualizer {
     /// The options that need a trace.

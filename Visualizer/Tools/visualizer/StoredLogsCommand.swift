@@ -5,10 +5,10 @@
 //
 // READ NEXT  ProgressMeter.swift
 
-import Diagrams
+import Commands
+import Drawing
 import Evidence
-import Prompts
-import TraceModel
+import History
 
 extension Visualizer {
     private static let storedLogOptions: [DrawOption] = [

@@ -7,11 +7,11 @@
 // READ NEXT  TraceSubcommands.swift
 
 import Bytes
+import Commands
 import Disk
 import Files
-import Prompts
+import History
 import Simulation
-import TraceModel
 
 extension Visualizer {
     private static let maxRequestsFileBytes = 4 << 20

@@ -7,14 +7,14 @@
 // READ NEXT  StoredKeysCommand.swift
 
 import Bytes
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Files
-import Prompts
+import History
 import Replay
 import TLAExport
 import Trace
-import TraceModel
 
 extension Visualizer {
     /// Keeps a badly corrupted trace from flooding the terminal with warnings.
@@ -25,7 +25,8 @@ extension Visualizer {
         let showsWholeRun = kind == .timeline && command.episode == nil
         let isOverview = showsWholeRun && command.level != .details && !kind.needsDetails(for: command.filter)
 
-        // An outline of a long trace is enough to draw an overview, or to find an episode and read the events around it.
+        // An outline of a long trace is enough to draw an overview, or to find an episode and read the events around
+        // it.
         let history: CausalHistory
         let reader: RunReader<FileSystem>?
         do {

@@ -15,7 +15,7 @@
 //     visualizer demo --without-rule persist-vote          what goes wrong if one rule is turned off
 //     visualizer export DIRECTORY --format ndjson          all members' events, causes before effects
 //
-// This module only connects the modules that do the work. `TraceModel` merges the traces,
-// `Simulation` runs the scenarios, `Diagrams` draws the diagrams, and `Graphviz` renders them as SVG, PNG or PDF.
+// This module only connects the modules that do the work. `History` merges the traces,
+// `Simulation` runs the scenarios, `Drawing` draws the diagrams, and `Graphviz` renders them as SVG, PNG or PDF.
 //
 // READ NEXT  Main.swift

@@ -134,7 +134,8 @@ extension RandomRun {
 
     /// Starts a founder after the others have formed the cluster without it.
     func scheduleLateStart(of id: MemberID) {
-        // With `--initial-cluster-state=existing`, it doesn't write the bootstrap entries but gets them from the leader.
+        // With `--initial-cluster-state=existing`, it doesn't write the bootstrap entries but gets them from the
+        // leader.
         if random.once(in: 2) { cluster.member(id).bootstrap = Bootstrap(own: id, of: Cluster.clusterID, peers: []) }
         if random.once(in: 2) { crashDuringDiskOperation(id) }
         scheduleRestart(of: id)

@@ -13,8 +13,8 @@
 // Throughout, the simulator checks its invariants (ClusterChecks.swift), and leaders compare the members' data and must
 // never find a difference (Member/Maintenance/CorruptionChecker.swift).
 //
-// This file sets up the run. The clients are in RandomWorkload.swift, the faults in RandomFaults.swift, and the last two
-// phases in QuorumPhase.swift and RandomRunLiveness.swift. All times are in simulated milliseconds.
+// This file sets up the run. The clients are in RandomWorkload.swift, the faults in RandomFaults.swift, and the last
+// two phases in QuorumPhase.swift and RandomRunLiveness.swift. All times are in simulated milliseconds.
 //
 // SHOWN BY  RandomFaultTests
 // READ NEXT  RandomWorkload.swift

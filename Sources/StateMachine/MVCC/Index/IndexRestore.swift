@@ -95,7 +95,7 @@ extension Store {
         _ backend: borrowing Backend, into index: inout KeyIndex, last: inout Int64, lastChange: inout Int64,
         _ progress: (Int) -> Void
     ) throws(StoreError) -> Int {
-        var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
+        var history = try RevisionCursor(of: backend, from: KeyRevision(main: .zero, sub: 0))
         var count = 0
         while history.isValid {
             let stored = history.stored

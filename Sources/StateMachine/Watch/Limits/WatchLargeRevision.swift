@@ -68,7 +68,7 @@ extension WatchHub {
         // Resume where we left off, reading at least one change so that every call makes progress. Each event is
         // encoded right away, which copies it. The change itself only borrows bytes from a B+tree page, and those may
         // not be valid by the next call.
-        var history = try History(of: backend, from: large.next)
+        var history = try RevisionCursor(of: backend, from: large.next)
         repeat {
             guard let change = try history.nextChange(upTo: revision) else { break }
             batch.removeChanges()

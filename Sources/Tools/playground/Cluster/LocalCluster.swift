@@ -24,11 +24,11 @@
 // READ NEXT  TemporaryCluster.swift
 
 import CommandTree
+import Commands
 import Disk
 import EtcdCaller
 import EventLoop
 import Files
-import Prompts
 import TLS
 
 /// A handle to a cluster's directory. Properties such as `members` read it afresh each time.

@@ -5,13 +5,13 @@
 //
 // READ NEXT  DrawCommands.swift
 
+import Commands
 import EtcdAPI
 import EtcdCaller
 import EventLoop
 import Files
 import GRPC
 import Identifiers
-import Prompts
 import Synchronization
 
 /// A watch that runs from its creation until `stop` is called.

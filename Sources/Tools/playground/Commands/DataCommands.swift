@@ -7,13 +7,13 @@
 // READ NEXT  ExternalCommands.swift
 
 import Bytes
+import Commands
 import Disk
 import EtcdAPI
 import EtcdCaller
 import Files
+import History
 import Identifiers
-import Prompts
-import TraceModel
 
 extension Session {
     /// Sends a command as a single etcd request, prints the response, and records the request for `draw`.

@@ -15,12 +15,12 @@
 // READ NEXT  DataCommands.swift
 
 import Bytes
+import Commands
 import EtcdAPI
 import EtcdCaller
 import EventLoop
 import Files
 import Identifiers
-import Prompts
 import Synchronization
 
 /// Sends requests in the background from its creation until `stop` is called.

@@ -13,12 +13,12 @@
 //
 // READ NEXT  CrashRecorder.swift
 
-import Diagrams
+import Commands
+import Drawing
 import EtcdAPI
 import EtcdCaller
 import Files
 import Identifiers
-import Prompts
 import Protobuf
 
 extension Session {

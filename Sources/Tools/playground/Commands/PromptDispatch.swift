@@ -9,7 +9,7 @@
 // READ NEXT  LocalCluster.swift
 
 import CommandTree
-import Prompts
+import Commands
 
 /// Parses the words after `draw`.
 func parseDrawCommand(_ words: [String]) throws(PlaygroundError) -> DrawGrammar.Action {

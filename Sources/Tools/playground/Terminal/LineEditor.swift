@@ -15,7 +15,7 @@
 //
 // READ NEXT  EscapeCodes.swift
 
-import Diagrams
+import Drawing
 
 struct LineEditor {
     /// Why the editor stopped processing input.

@@ -8,8 +8,8 @@
 //
 // READ NEXT  StatusPanel.swift
 
+import Commands
 import Files
-import Prompts
 import Synchronization
 
 struct Prompt {

@@ -18,9 +18,9 @@
 //
 // READ NEXT  LineEditor.swift
 
+import Commands
 import EtcdCaller
 import Files
-import Prompts
 import Synchronization
 
 final class StatusPanel: Sendable {

@@ -10,11 +10,11 @@
 // READ NEXT  RequestHistory.swift
 
 import Bytes
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Files
 import Graphviz
-import Prompts
 
 extension Session {
     /// Whether the command came from the live page (`playground --page`) rather than the terminal.
@@ -78,7 +78,8 @@ extension Session {
         }
     }
 
-    /// Prints text. A page that's waiting for an image can't take text instead, so there it only goes to the transcript.
+    /// Prints text. A page that's waiting for an image can't take text instead, so there it only goes to the
+    /// transcript.
     func show(_ text: String) {
         guard let pageCommand, pageWantsImage else { return printLine(text) }
         pageCommand.prompt.print(text)

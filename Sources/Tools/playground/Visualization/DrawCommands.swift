@@ -15,12 +15,12 @@
 // READ NEXT  DiagramOutput.swift
 
 import Bytes
-import Diagrams
+import Commands
 import Disk
+import Drawing
 import Files
-import Prompts
+import History
 import Replay
-import TraceModel
 
 extension LocalCluster {
     func traceFiles() throws(DiskError) -> [String] { try HistoryLoader.files(at: traceDirectory, on: FileSystem()) }
@@ -50,8 +50,8 @@ extension Session {
         let overview: CausalHistory
     }
 
-    // Members buffer their events for a few milliseconds, so we wait before reading their traces. A replay waits longer,
-    // because it only reads them once.
+    // Members buffer their events for a few milliseconds, so we wait before reading their traces. A replay waits
+    // longer, because it only reads them once.
     private static let traceFlushDelay: Nanoseconds = .milliseconds(60)
     private static let replayFlushDelay: Nanoseconds = .milliseconds(100)
     /// How long we keep rereading incomplete traces. Under constant load, some events will always be missing.
@@ -90,8 +90,8 @@ extension Session {
 
     /// Runs `draw`: works out which diagram the command asks for, draws it and delivers it.
     private func drawTraces(_ command: DrawCommand) throws(PlaygroundError) {
-        // The page's diagram dialog always has a button for `--lecture`, which draws an episode as a space-time diagram.
-        // The timeline of the whole run has no such version, so it stays as it is.
+        // The page's diagram dialog always has a button for `--lecture`, which draws an episode as a space-time
+        // diagram. The timeline of the whole run has no such version, so it stays as it is.
         var command = command
         let isOverallTimeline = command.diagram == .timeline && command.episode == nil
         if pageWantsImage, isOverallTimeline, command.level == .lecture { command.level = .plain }

@@ -8,14 +8,14 @@
 // READ NEXT  LogCommands.swift
 
 import Bytes
-import Diagrams
+import Commands
+import Drawing
 import EtcdAPI
 import EtcdCaller
 import Files
 import Graphviz
 import Identifiers
 import KubernetesStory
-import Prompts
 
 extension Session {
     /// How long we give the controllers to react to a `kubectl` command that has only just finished.

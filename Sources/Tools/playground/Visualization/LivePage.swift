@@ -30,11 +30,11 @@ import EventLoop
 import Files
 import HTTP
 import HTTP2Session
+import History
 import JSON
 import Replay
 import Synchronization
 import TLS
-import TraceModel
 
 /// Serves a page that shows the cluster as it runs and accepts commands.
 final class LivePage: HTTPService {

@@ -11,12 +11,12 @@
 //
 // This is the last file of the module.
 
+import Commands
 import EtcdCaller
 import EventLoop
 import Files
-import Prompts
+import History
 import Synchronization
-import TraceModel
 
 /// One request from the page, and what it has printed so far.
 struct PageCommand: Sendable {

@@ -9,11 +9,11 @@
 //
 // READ NEXT  KubernetesDiagrams.swift
 
-import Diagrams
 import Disk
+import Drawing
 import Files
+import History
 import Synchronization
-import TraceModel
 
 extension LocalCluster {
     // The whole file is rewritten for every request, so these limits keep it small.

@@ -4,7 +4,7 @@
 // A scenario NAME.txt has the transcript NAME.transcript. After an intended change, update the transcripts with
 // `bash Tests/run.sh refresh` and review the diff.
 
-import Diagrams
+import Drawing
 import Foundation
 import Simulation
 import TestSupport

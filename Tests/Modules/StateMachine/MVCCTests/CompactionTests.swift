@@ -14,7 +14,7 @@ import Work
 struct CompactionTests {
     /// The revisions in the database, as "main_sub" followed by "t" for a tombstone.
     private func stored(_ fixture: Fixture) throws -> [String] {
-        var history = try History(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
+        var history = try RevisionCursor(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
         var list: [String] = []
         while history.isValid {
             list.append("\(history.stored.revision)" + (history.stored.isTombstone ? "t" : ""))

@@ -184,7 +184,7 @@ private final class Trial {
 
         // The file must have exactly the model's records, byte for byte.
         let stored = model.stored
-        var history = try History(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
+        var history = try RevisionCursor(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
         var index = 0
         while history.isValid {
             guard index < stored.count else { break }

@@ -1,6 +1,6 @@
 // ProgramTests.swift: the command-line program: formats, filters, exit codes, and traces written and read again.
 
-import Diagrams
+import Drawing
 import Foundation
 import Simulation
 import TestSupport

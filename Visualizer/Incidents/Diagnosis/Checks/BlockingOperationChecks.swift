@@ -12,7 +12,7 @@
 //
 // READ NEXT  LeaderChangeChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
 
 /// Where an operation starts to count as expensive. Lower values would risk blaming one that was only waiting.

@@ -11,7 +11,7 @@
 //
 // READ NEXT  ClockDriftCheck.swift
 
-import Diagrams
+import Drawing
 import Evidence
 import KnownMessages
 

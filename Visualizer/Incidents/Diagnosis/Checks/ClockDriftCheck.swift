@@ -6,7 +6,7 @@
 //
 // READ NEXT  QuotaChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
 
 extension Diagnosis {

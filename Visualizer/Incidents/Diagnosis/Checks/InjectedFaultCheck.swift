@@ -13,11 +13,11 @@
 //
 // READ NEXT  CertificateCheck.swift
 
-import Diagrams
+import Drawing
 import Evidence
+import History
 import Identifiers
 import Trace
-import TraceModel
 
 /// One line of the list.
 private struct ListedEvent {

@@ -13,7 +13,7 @@
 //
 // READ NEXT  MembershipChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
 import KnownMessages
 

@@ -13,7 +13,7 @@
 //
 // READ NEXT  ClusterStart.swift
 
-import Diagrams
+import Drawing
 import Evidence
 import KnownMessages
 

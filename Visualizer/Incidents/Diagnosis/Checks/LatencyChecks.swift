@@ -15,7 +15,7 @@
 //
 // READ NEXT  BlockingOperationChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
 
 /// A member's fsync latency histogram. All zeros if we have no metrics for it.

@@ -13,11 +13,11 @@
 //
 // READ NEXT  QuorumLossChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
+import History
 import Identifiers
 import KnownMessages
-import TraceModel
 
 /// A revision that the cluster is known to have reached, and the line that shows it.
 private struct ObservedRevision {

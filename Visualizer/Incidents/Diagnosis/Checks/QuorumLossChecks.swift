@@ -9,7 +9,7 @@
 //
 // READ NEXT  WatchAndLeaseChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
 import KnownMessages
 

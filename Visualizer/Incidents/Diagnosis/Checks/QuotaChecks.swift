@@ -12,7 +12,7 @@
 //
 // READ NEXT  DivergenceChecks.swift
 
-import Diagrams
+import Drawing
 import Evidence
 
 private enum SpaceCategory { case liveKeys, oldRevisions, freePages }

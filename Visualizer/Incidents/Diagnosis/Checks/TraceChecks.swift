@@ -7,7 +7,7 @@
 //
 // READ NEXT  InjectedFaultCheck.swift
 
-import Diagrams
+import Drawing
 import Evidence
 
 extension Diagnosis {

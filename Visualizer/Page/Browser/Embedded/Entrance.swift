@@ -15,13 +15,13 @@
 // let tests compare this build with the native one. Only our own code sends requests, so a malformed one traps.
 
 import Bytes
-import Diagrams
+import Commands
+import Drawing
+import History
 import JavaScript
-import Prompts
 import Replay
 import Sandbox
 import Simulation
-import TraceModel
 
 /// The current simulation. Nil until a `start` request succeeds.
 private var sandbox: Sandbox?

@@ -12,13 +12,13 @@
 import Backend
 import BoltFile
 import Bytes
+import Commands
 import Disk
 import Identifiers
 import MVCC
 import Member
 import MemberStorage
 import Membership
-import Prompts
 import Salvage
 import Simulation
 

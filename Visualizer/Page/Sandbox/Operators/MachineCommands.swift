@@ -8,10 +8,10 @@
 //
 // READ NEXT  BackupCommands.swift
 
+import Commands
 import Identifiers
 import Member
 import Membership
-import Prompts
 import Raft
 import Simulation
 
