@@ -106,9 +106,11 @@ func cModule(_ path: String, settings: [CSetting] = []) -> Target {
     .target(name: name(of: path), path: path, cSettings: settings)
 }
 
-/// A C library that's installed on the system. If it's missing, SwiftPM suggests installing one of the `providers`.
-func systemLibrary(_ path: String, pkgConfig: String? = nil, providers: [SystemPackageProvider]? = nil) -> Target {
-    .systemLibrary(name: name(of: path), path: path, pkgConfig: pkgConfig, providers: providers)
+/// A C library that's installed on the system. If it's missing, SwiftPM suggests the package for apt, yum or Homebrew.
+func systemLibrary(_ path: String, pkgConfig: String, apt: String, yum: String, brew: String? = nil) -> Target {
+    var providers: [SystemPackageProvider] = [.apt([apt]), .yum([yum])]
+    if let brew { providers.append(.brew([brew])) }
+    return .systemLibrary(name: name(of: path), path: path, pkgConfig: pkgConfig, providers: providers)
 }
 
 // MARK: The pure layers: no clock, randomness, thread or I/O
@@ -126,7 +128,7 @@ let base: [Target] = [
     module("Sources/Base/Disk", dependencies: ["Bytes"]),
     module(
         "Sources/Base/Trace", dependencies: ["Bytes", "Identifiers", "JSON"],
-        exclude: ["Protos", "Generated/Events.md"], settings: [alwaysOptimized, uncheckedExclusivity]),
+        exclude: ["Protos", "Generated/Events.md"], settings: [uncheckedExclusivity]),
 ]
 
 let wire: [Target] = [
@@ -178,45 +180,37 @@ let stateMachine: [Target] = [
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"],
         settings: [debuggable]),
     module(
-        "Sources/StateMachine/Alarms",
-        dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
-        settings: [debuggable]),
-    module(
         "Sources/StateMachine/Auth",
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work"],
         settings: [debuggable]),
     module(
-        "Sources/StateMachine/Leases",
-        dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
-        settings: [debuggable]),
-    module(
-        "Sources/StateMachine/StateMachine",
+        "Sources/StateMachine/Apply",
         dependencies: [
-            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC",
-            "Membership", "Protobuf", "RaftMessages", "Trace", "Work",
+            "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Membership",
+            "Protobuf", "RaftMessages", "Trace", "Work",
         ], settings: [debuggable]),
 ]
 
 let member: [Target] = [
     module(
-        "Sources/Member/Member",
+        "Sources/Member",
         dependencies: [
-            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC",
-            "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "Watch", "Work",
+            "Apply", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC",
+            "Membership", "Protobuf", "Raft", "RaftMessages", "Trace", "Watch", "Work",
         ], settings: [debuggable])
 ]
 
 let simulation: [Target] = [
     module(
-        "Sources/Simulation/Simulation",
+        "Sources/Simulation/Simulator",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member",
-            "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine",
-            "Trace", "Watch", "Work", "WriteAheadLog",
+            "Apply", "Backend", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "Identifiers", "MVCC", "Member",
+            "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Trace", "Watch",
+            "Work", "WriteAheadLog",
         ], settings: [debuggable]),
     module(
-        "Sources/Simulation/Course",
-        dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulation", "Trace"]),
+        "Sources/Simulation/StudentRaft",
+        dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulator", "Trace"]),
     module(
         "Sources/Simulation/MemoryShell",
         dependencies: [
@@ -226,18 +220,24 @@ let simulation: [Target] = [
     module(
         "Sources/Simulation/Disasters",
         dependencies: [
-            "Backend", "Bytes", "EtcdAPI", "Identifiers", "Member", "Membership", "MemoryShell", "Protobuf", "Raft",
-            "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
+            "Apply", "Backend", "Bytes", "EtcdAPI", "Identifiers", "Member", "Membership", "MemoryShell", "Protobuf",
+            "Raft", "RaftMessages", "RandomGenerator", "Simulator", "Trace", "Watch",
         ]),
 ]
 
 let recovery: [Target] = [
     module(
+        "Sources/Recovery/SnapshotRestore",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Disk", "GoText", "Identifiers", "MVCC", "MemberStorage", "Membership",
+            "Raft", "RaftMessages",
+        ]),
+    module(
         "Sources/Recovery/Salvage",
         dependencies: [
-            "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "GoText", "Identifiers", "Leases", "MVCC",
-            "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "WriteAheadLog",
-        ])
+            "Apply", "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC",
+            "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "Trace", "WriteAheadLog",
+        ]),
 ]
 
 // MARK: The shell: the layers that connect the pure ones to the operating system
@@ -247,24 +247,22 @@ let system: [Target] = [
     cModule("Sources/System/CFiles"),
     systemLibrary(
         "Sources/System/COpenSSL", pkgConfig: "openssl",
-        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
-    systemLibrary("Sources/System/CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"]), .yum(["zlib-devel"])]),
+        apt: "libssl-dev", yum: "openssl-devel", brew: "openssl@3"),
+    systemLibrary("Sources/System/CZlib", pkgConfig: "zlib", apt: "zlib1g-dev", yum: "zlib-devel"),
     systemLibrary(
         "Sources/System/CYAML", pkgConfig: "yaml-0.1",
-        providers: [.apt(["libyaml-dev"]), .yum(["libyaml-devel"]), .brew(["libyaml"])]),
+        apt: "libyaml-dev", yum: "libyaml-devel", brew: "libyaml"),
     systemLibrary(
         "Sources/System/CBcrypt", pkgConfig: "libxcrypt",
-        providers: [.apt(["libcrypt-dev"]), .yum(["libxcrypt-devel"]), .brew(["libxcrypt"])]),
-    systemLibrary(
-        "Sources/System/CUV", pkgConfig: "libuv",
-        providers: [.apt(["libuv1-dev"]), .yum(["libuv-devel"]), .brew(["libuv"])]),
-    systemLibrary("Sources/System/CResolver"),
+        apt: "libcrypt-dev", yum: "libxcrypt-devel", brew: "libxcrypt"),
+    systemLibrary("Sources/System/CUV", pkgConfig: "libuv", apt: "libuv1-dev", yum: "libuv-devel", brew: "libuv"),
+    .systemLibrary(name: "CResolver", path: "Sources/System/CResolver"),
     systemLibrary(
         "Sources/System/CNGHTTP2", pkgConfig: "libnghttp2",
-        providers: [.apt(["libnghttp2-dev"]), .yum(["libnghttp2-devel"]), .brew(["libnghttp2"])]),
+        apt: "libnghttp2-dev", yum: "libnghttp2-devel", brew: "libnghttp2"),
     systemLibrary(
         "Sources/System/CAES", pkgConfig: "libcrypto",
-        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
+        apt: "libssl-dev", yum: "openssl-devel", brew: "openssl@3"),
     module(
         "Sources/System/Files", dependencies: ["Bytes", "CFiles", "Disk", "SystemLibc"],
         settings: [uncheckedExclusivity]),
@@ -325,34 +323,31 @@ let server: [Target] = [
         "Sources/Server/ServerSettings",
         dependencies: [
             "Bcrypt", "Bytes", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "WriteAheadLog", "YAML",
-        ],
-        settings: [neverOptimized]),
+        ], settings: [neverOptimized]),
     module(
         "Sources/Server/EtcdServer",
         dependencies: [
-            "Alarms", "Backend", "Bcrypt", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "EtcdCaller",
+            "Apply", "Backend", "Bcrypt", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "EtcdCaller",
             "EventLoop", "Faults", "Files", "GRPC", "GoText", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers",
             "JSON", "MVCC", "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "ProjectVersion",
-            "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StateMachine", "StorageThreads", "TLS", "Trace",
-            "TraceFiles", "Watch", "Work",
+            "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles",
+            "Watch", "Work",
         ], settings: [uncheckedExclusivity]),
 ]
 
 let commands: [Target] = [
-    module("Sources/Commands/OptionReader", settings: [neverOptimized]),
     module(
-        "Sources/Commands/CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON", "ProjectVersion"],
-        settings: [neverOptimized]),
-    module(
-        "Sources/Commands/ToolConnection",
-        dependencies: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"],
-        settings: [neverOptimized]),
+        "Sources/Commands/CommandTree",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "HTTP", "JSON", "ProjectVersion", "Protobuf",
+            "TLS",
+        ], settings: [neverOptimized]),
     module(
         "Sources/Commands/OfflineData",
         dependencies: [
-            "Backend", "Bcrypt", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "Files", "GoText",
+            "Apply", "Backend", "Bcrypt", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "Files", "GoText",
             "Identifiers", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft",
-            "RaftMessages", "Salvage", "StateMachine", "TLS", "Trace", "Work", "WriteAheadLog",
+            "RaftMessages", "Salvage", "SnapshotRestore", "TLS", "Trace", "Work", "WriteAheadLog",
         ], settings: [neverOptimized]),
 ]
 
@@ -389,40 +384,39 @@ let compatibility: [Target] = [
 let visualizer: [Target] = [
     systemLibrary(
         "Visualizer/System/CGraphviz", pkgConfig: "libgvc",
-        providers: [.apt(["libgraphviz-dev"]), .yum(["graphviz-devel"]), .brew(["graphviz"])]),
+        apt: "libgraphviz-dev", yum: "graphviz-devel", brew: "graphviz"),
     module("Visualizer/System/Graphviz", dependencies: ["Bytes", "CGraphviz"], settings: [neverOptimized]),
     cModule("Visualizer/System/CEmbeddedFiles"),
     module("Visualizer/System/EmbeddedFiles", dependencies: ["CEmbeddedFiles"], settings: [neverOptimized]),
     module(
-        "Visualizer/History", dependencies: ["Bytes", "Disk", "EtcdAPI", "Identifiers", "Trace"], exclude: ["TLAExport"]
-    ),
+        "Visualizer/History", dependencies: ["Bytes", "Disk", "EtcdAPI", "Identifiers", "Trace"],
+        exclude: ["TLAExport"]),
     module(
-        "Visualizer/History/TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "History"],
+        "Visualizer/History/TLAExport", dependencies: ["Bytes", "History", "Identifiers", "JSON", "Trace"],
         settings: [neverOptimized]),
     module(
         "Visualizer/Drawing",
-        dependencies: [
-            "Bytes", "EmbeddedFiles", "Identifiers", "JSON", "ProjectVersion", "Trace", "History",
-        ], exclude: ["Code/ServerCode.md", "StorageMap"]),
+        dependencies: ["Bytes", "EmbeddedFiles", "History", "Identifiers", "JSON", "ProjectVersion", "Trace"],
+        exclude: ["Code/ServerCode.md", "StorageMap"]),
     module(
         "Visualizer/Drawing/StorageMap",
         dependencies: [
-            "BoltFile", "Bytes", "Drawing", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
+            "BoltFile", "Bytes", "Disk", "Drawing", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
             "RaftMessages", "WriteAheadLog",
         ]),
     module(
         "Visualizer/Commands",
-        dependencies: ["Bytes", "Drawing", "EtcdAPI", "GoText", "Identifiers", "Protobuf", "Trace", "History"],
+        dependencies: ["Bytes", "Drawing", "EtcdAPI", "GoText", "History", "Identifiers", "Protobuf", "Trace"],
         settings: [neverOptimized]),
     module(
         "Visualizer/Page/Replay",
-        dependencies: ["Bytes", "Drawing", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "History"]),
+        dependencies: ["Bytes", "Drawing", "EmbeddedFiles", "History", "Identifiers", "JSON", "Trace"]),
     module(
         "Visualizer/Page/Sandbox",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "Drawing", "Disasters", "Disk", "EtcdAPI", "GoText", "Identifiers", "JSON",
-            "MVCC", "Member", "MemberStorage", "Membership", "Commands", "Protobuf", "Raft", "RaftMessages",
-            "RandomGenerator", "Replay", "Salvage", "Simulation", "StorageMap", "Trace", "History", "Watch",
+            "Backend", "BoltFile", "Bytes", "Commands", "Disasters", "Disk", "Drawing", "EtcdAPI", "GoText", "History",
+            "Identifiers", "JSON", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages",
+            "RandomGenerator", "Replay", "Simulator", "SnapshotRestore", "StorageMap", "Trace", "Watch",
         ], settings: [neverOptimized]),
     module(
         "Visualizer/Incidents/KnownMessages", dependencies: ["Bytes", "EmbeddedFiles"], exclude: ["Messages.txt"],
@@ -430,30 +424,27 @@ let visualizer: [Target] = [
     module(
         "Visualizer/Incidents/Evidence",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
-            "GzipCoding", "HTTP", "Identifiers", "JSON", "KnownMessages", "MVCC", "MemberStorage", "Membership",
-            "OfflineData", "Protobuf", "RaftMessages", "Salvage", "StateMachine", "TLS", "ToolConnection", "Trace",
-            "History",
-            "WriteAheadLog",
+            "Apply", "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC",
+            "GoText", "GzipCoding", "HTTP", "History", "Identifiers", "JSON", "KnownMessages", "MVCC", "MemberStorage",
+            "Membership", "OfflineData", "Protobuf", "RaftMessages", "Salvage", "TLS", "Trace", "WriteAheadLog",
         ]),
     module(
         "Visualizer/Incidents/Diagnosis",
-        dependencies: ["Drawing", "Evidence", "GoText", "Identifiers", "KnownMessages", "Trace", "History"],
+        dependencies: ["Drawing", "Evidence", "GoText", "History", "Identifiers", "KnownMessages", "Trace"],
         settings: [neverOptimized]),
     module(
         "Visualizer/KubernetesStory",
         dependencies: [
-            "Backend", "Bytes", "CommandTree", "Drawing", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller", "Files",
-            "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Commands",
-            "Protobuf", "Replay", "Trace", "History",
+            "Backend", "Bytes", "CommandTree", "Commands", "Disk", "Drawing", "EmbeddedFiles", "EtcdAPI", "EtcdCaller",
+            "Files", "GRPC", "History", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf",
+            "Replay", "Trace",
         ], exclude: ["Files"], settings: [neverOptimized]),
     executable(
         "Visualizer/Tools/visualizer",
         dependencies: [
-            "Bytes", "CommandTree", "Diagnosis", "Drawing", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
-            "Graphviz", "Identifiers", "KnownMessages", "KubernetesStory", "OfflineData", "ProjectVersion", "Commands",
-            "Replay",
-            "Simulation", "StorageMap", "TLAExport", "TLS", "Trace", "History",
+            "Bytes", "CommandTree", "Commands", "Diagnosis", "Disasters", "Disk", "Drawing", "EtcdCaller", "Evidence",
+            "Files", "Graphviz", "History", "Identifiers", "KnownMessages", "KubernetesStory", "OfflineData",
+            "ProjectVersion", "Replay", "Simulator", "StorageMap", "TLAExport", "TLS", "Trace",
         ], settings: [neverOptimized]),
 ]
 
@@ -467,26 +458,24 @@ let tools: [Target] = [
         "Sources/Tools/etcdctl",
         dependencies: [
             "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "GoText", "HTTP",
-            "Identifiers", "JSON", "Kubernetes", "Membership", "OfflineData", "Protobuf", "TLS", "ToolConnection",
-            "V2Commands",
+            "Identifiers", "JSON", "Kubernetes", "Membership", "OfflineData", "Protobuf", "TLS", "V2Commands",
         ], settings: [neverOptimized]),
     executable(
         "Sources/Tools/etcdutl",
         dependencies: [
             "AES", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "Identifiers",
-            "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "V2Commands", "YAML",
+            "Kubernetes", "OfflineData", "Protobuf", "V2Commands", "YAML",
         ], settings: [neverOptimized]),
     executable(
         "Sources/Tools/examiner",
-        dependencies: ["Bytes", "CommandTree", "Course", "Disk", "Files", "JSON", "OptionReader", "ProjectVersion"],
+        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "JSON", "ProjectVersion", "StudentRaft"],
         settings: [neverOptimized]),
     executable(
         "Sources/Tools/playground",
         dependencies: [
-            "Bytes", "CommandTree", "Drawing", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
-            "GoText", "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "KubernetesStory", "OptionReader",
-            "ProjectVersion", "Commands", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "History", "etcd",
-            "etcdctl", "etcdutl",
+            "Bytes", "CommandTree", "Commands", "Disk", "Drawing", "EtcdAPI", "EtcdCaller", "EventLoop", "Files",
+            "GRPC", "GoText", "Graphviz", "HTTP", "HTTP2Session", "History", "Identifiers", "JSON", "KubernetesStory",
+            "ProjectVersion", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "etcd", "etcdctl", "etcdutl",
         ], settings: [neverOptimized]),
     executable(
         "Sources/Tools/MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"],
@@ -495,186 +484,77 @@ let tools: [Target] = [
 
 // MARK: Tests
 
+// Unlike the modules above, a test may also import whatever its dependencies depend on, so it only lists the topmost.
+
 let tests: [Target] = [
     module("Tests/Modules/TestSupport"),
     module("Tests/Modules/ServerProcess", dependencies: ["EventLoop", "TestSupport"]),
-    module("Tests/Modules/Net/RawClient", dependencies: ["Bytes", "EventLoop"]),
-    testSuite("Tests/Modules/Base/BytesTests", dependencies: ["Bytes", "RandomGenerator"]),
-    testSuite("Tests/Modules/Base/ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"]),
+    module("Tests/Modules/Net/RawClient", dependencies: ["EventLoop"]),
+    testSuite("Tests/Modules/Base/BytesTests", dependencies: ["RandomGenerator"]),
+    testSuite("Tests/Modules/Base/ContainersTests", dependencies: ["Containers", "RandomGenerator"]),
     testSuite("Tests/Modules/Base/IdentifiersTests", dependencies: ["Identifiers"]),
-    testSuite("Tests/Modules/Base/JSONTests", dependencies: ["Bytes", "JSON", "TestSupport"]),
-    testSuite("Tests/Modules/Base/GoTextTests", dependencies: ["Bytes", "GoText"]),
+    testSuite("Tests/Modules/Base/JSONTests", dependencies: ["JSON", "TestSupport"]),
+    testSuite("Tests/Modules/Base/GoTextTests", dependencies: ["GoText"]),
     testSuite("Tests/Modules/Base/RandomGeneratorTests", dependencies: ["RandomGenerator"]),
+    testSuite("Tests/Modules/Base/TraceTests", dependencies: ["RandomGenerator", "TestSupport", "Trace"]),
+    testSuite("Tests/Modules/Wire/ProtobufTests", dependencies: ["RaftMessages", "TestSupport"]),
     testSuite(
-        "Tests/Modules/Base/TraceTests",
-        dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "TestSupport", "Trace"]),
-    testSuite(
-        "Tests/Modules/Wire/ProtobufTests",
-        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "TestSupport"]),
-    testSuite(
-        "Tests/Modules/Wire/RaftMessagesTests",
-        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "TestSupport"],
+        "Tests/Modules/Wire/RaftMessagesTests", dependencies: ["RaftMessages", "RandomGenerator", "TestSupport"],
         exclude: ["Golden"]),
     testSuite(
-        "Tests/Modules/Wire/EtcdAPITests",
-        dependencies: [
-            "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "ServerProcess", "TestSupport",
-        ], exclude: ["Golden"]),
+        "Tests/Modules/Wire/EtcdAPITests", dependencies: ["EtcdAPI", "RandomGenerator", "ServerProcess"],
+        exclude: ["Golden"]),
+    testSuite("Tests/Modules/Consensus/RaftTests", dependencies: ["Raft", "TestSupport"], exclude: ["Scripts"]),
+    testSuite("Tests/Modules/Storage/BoltFileTests", dependencies: ["Simulator", "TestSupport"]),
+    testSuite("Tests/Modules/Storage/BackendTests", dependencies: ["Backend", "RandomGenerator", "ServerProcess"]),
     testSuite(
-        "Tests/Modules/Consensus/RaftTests",
-        dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "TestSupport", "Trace"],
-        exclude: ["Scripts"]),
+        "Tests/Modules/Storage/WriteAheadLogTests", dependencies: ["Files", "Simulator", "TestSupport"],
+        exclude: ["Golden"]),
     testSuite(
-        "Tests/Modules/Storage/BoltFileTests",
-        dependencies: [
-            "BoltFile", "Bytes", "Containers", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation",
-            "TestSupport", "Work",
-        ]),
+        "Tests/Modules/StateMachine/MVCCTests", dependencies: ["MVCC", "RandomGenerator", "ServerProcess"],
+        exclude: ["Golden"]),
+    testSuite("Tests/Modules/StateMachine/WatchTests", dependencies: ["RandomGenerator", "TestSupport", "Watch"]),
+    testSuite("Tests/Modules/StateMachine/MembershipTests", dependencies: ["Membership", "TLS"], exclude: ["Golden"]),
+    testSuite("Tests/Modules/StateMachine/AuthTests", dependencies: ["Auth"]),
+    testSuite("Tests/Modules/StateMachine/StateMachineTests", dependencies: ["Apply", "TestSupport"]),
+    testSuite("Tests/Modules/Recovery/SalvageTests", dependencies: ["Salvage", "Simulator", "TestSupport"]),
+    testSuite("Tests/Modules/Member/MemberTests", dependencies: ["MemoryShell", "TestSupport"]),
     testSuite(
-        "Tests/Modules/Storage/BackendTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "ServerProcess",
-            "TestSupport", "Work",
-        ]),
-    testSuite(
-        "Tests/Modules/Storage/WriteAheadLogTests",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
-            "TestSupport", "WriteAheadLog",
-        ], exclude: ["Golden"]),
-    testSuite(
-        "Tests/Modules/StateMachine/MVCCTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator",
-            "ServerProcess", "TestSupport", "Trace", "Work",
-        ], exclude: ["Golden"]),
-    testSuite(
-        "Tests/Modules/StateMachine/WatchTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf",
-            "RandomGenerator", "TestSupport", "Trace", "Watch", "Work",
-        ]),
-    testSuite(
-        "Tests/Modules/StateMachine/MembershipTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Membership", "Protobuf", "RaftMessages",
-            "TLS",
-        ], exclude: ["Golden"]),
-    testSuite(
-        "Tests/Modules/StateMachine/AuthTests",
-        dependencies: ["Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"]),
-    testSuite(
-        "Tests/Modules/StateMachine/StateMachineTests",
-        dependencies: [
-            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership",
-            "Protobuf", "RaftMessages", "StateMachine", "TestSupport", "Trace", "Work",
-        ]),
-    testSuite(
-        "Tests/Modules/Recovery/SalvageTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "MVCC", "Member", "MemberStorage",
-            "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Salvage", "Simulation",
-            "StateMachine", "TestSupport", "WriteAheadLog",
-        ]),
-    testSuite(
-        "Tests/Modules/Member/MemberTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership",
-            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "TestSupport",
-            "Trace", "Watch", "Work",
-        ]),
-    testSuite(
-        "Tests/Modules/Simulation/SimulationTests",
-        dependencies: [
-            "Bytes", "Drawing", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TestSupport", "Trace",
-        ], exclude: ["Scenarios"]),
-    testSuite(
-        "Tests/Modules/System/FilesTests",
-        dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation", "TestSupport"]),
-    testSuite("Tests/Modules/System/TLSTests", dependencies: ["Bytes", "TLS", "TestSupport"]),
-    testSuite("Tests/Modules/System/GzipCodingTests", dependencies: ["Bytes", "GzipCoding", "TestSupport"]),
-    testSuite("Tests/Modules/System/YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"]),
-    testSuite("Tests/Modules/System/BcryptTests", dependencies: ["Bcrypt", "Bytes"]),
-    testSuite(
-        "Tests/Modules/System/EventLoopTests",
-        dependencies: ["Bytes", "EventLoop", "Files", "ServerProcess", "SystemLibc"]),
-    testSuite("Tests/Modules/System/HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"]),
-    testSuite(
-        "Tests/Modules/System/TraceFilesTests",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "TestSupport", "Trace",
-            "TraceFiles",
-        ]),
-    testSuite(
-        "Tests/Modules/Net/HTTPTests",
-        dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "ServerProcess", "TLS"]),
-    testSuite(
-        "Tests/Modules/Net/GRPCTests",
-        dependencies: [
-            "Bytes", "EventLoop", "GRPC", "GzipCoding", "HTTP", "HTTP2Session", "RawClient", "ServerProcess",
-        ]),
+        "Tests/Modules/Simulation/SimulationTests", dependencies: ["Drawing", "Simulator", "TestSupport"],
+        exclude: ["Scenarios"]),
+    testSuite("Tests/Modules/System/FilesTests", dependencies: ["Files", "Simulator", "TestSupport"]),
+    testSuite("Tests/Modules/System/TLSTests", dependencies: ["TLS", "TestSupport"]),
+    testSuite("Tests/Modules/System/GzipCodingTests", dependencies: ["GzipCoding", "TestSupport"]),
+    testSuite("Tests/Modules/System/YAMLTests", dependencies: ["RandomGenerator", "YAML"]),
+    testSuite("Tests/Modules/System/BcryptTests", dependencies: ["Bcrypt"]),
+    testSuite("Tests/Modules/System/EventLoopTests", dependencies: ["ServerProcess"]),
+    testSuite("Tests/Modules/System/HTTP2SessionTests", dependencies: ["HTTP2Session", "RandomGenerator"]),
+    testSuite("Tests/Modules/System/TraceFilesTests", dependencies: ["Simulator", "TestSupport", "TraceFiles"]),
+    testSuite("Tests/Modules/Net/HTTPTests", dependencies: ["HTTP", "RawClient", "ServerProcess"]),
+    testSuite("Tests/Modules/Net/GRPCTests", dependencies: ["GRPC", "RawClient", "ServerProcess"]),
     testSuite(
         "Tests/Modules/Net/PeersTests",
-        dependencies: [
-            "Bytes", "EventLoop", "Faults", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf",
-            "RaftMessages", "RandomGenerator", "RawClient", "ServerProcess", "TLS", "TestSupport", "Trace",
-        ], exclude: ["Golden"]),
+        dependencies: ["GzipCoding", "Peers", "RandomGenerator", "RawClient", "ServerProcess"], exclude: ["Golden"]),
+    testSuite("Tests/Modules/Client/EtcdCallerTests", dependencies: ["EtcdCaller", "RawClient", "ServerProcess"]),
     testSuite(
-        "Tests/Modules/Client/EtcdCallerTests",
-        dependencies: [
-            "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient",
-            "ServerProcess", "TLS", "TestSupport",
-        ]),
+        "Tests/Modules/Server/StorageThreadsTests", dependencies: ["ServerProcess", "Simulator", "StorageThreads"],
+        exclude: ["Golden"]),
+    testSuite("Tests/Modules/Server/EtcdServerTests", dependencies: ["EtcdServer", "RawClient", "ServerProcess"]),
+    testSuite("Tests/Modules/Commands/CommandTreeTests", dependencies: ["CommandTree"]),
     testSuite(
-        "Tests/Modules/Server/StorageThreadsTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf",
-            "Raft", "RaftMessages", "RandomGenerator", "ServerProcess", "Simulation", "StorageThreads", "TestSupport",
-            "WriteAheadLog",
-        ], exclude: ["Golden"]),
+        "Tests/Modules/Commands/OfflineDataTests", dependencies: ["OfflineData", "Simulator", "TestSupport"],
+        exclude: ["Golden"]),
+    testSuite("Tests/Modules/Visualizer/GraphvizTests", dependencies: ["Graphviz"]),
     testSuite(
-        "Tests/Modules/Server/EtcdServerTests",
-        dependencies: [
-            "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
-            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerProcess", "ServerSettings", "TestSupport",
-        ]),
-    testSuite("Tests/Modules/Commands/OptionReaderTests", dependencies: ["OptionReader"]),
-    testSuite("Tests/Modules/Commands/CommandTreeTests", dependencies: ["Bytes", "CommandTree"]),
+        "Tests/Modules/Visualizer/HistoryTests", dependencies: ["Files", "Simulator", "TLAExport", "TestSupport"]),
     testSuite(
-        "Tests/Modules/Commands/OfflineDataTests",
-        dependencies: [
-            "Backend", "Bytes", "CommandTree", "Disk", "EtcdAPI", "Files", "Identifiers", "Member", "MemberStorage",
-            "Membership", "OfflineData", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Salvage", "Simulation",
-            "TLS", "TestSupport", "WriteAheadLog",
-        ], exclude: ["Golden"]),
-    testSuite("Tests/Modules/Visualizer/GraphvizTests", dependencies: ["Bytes", "Graphviz"]),
-    testSuite(
-        "Tests/Modules/Visualizer/HistoryTests",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TLAExport", "TestSupport", "Trace", "History",
-        ]),
-    testSuite(
-        "Tests/Modules/Visualizer/DrawingTests",
-        dependencies: [
-            "Bytes", "Drawing", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TestSupport", "Trace", "History",
-        ], exclude: ["Golden"], settings: []),
-    testSuite("Tests/Modules/Visualizer/SandboxTests", dependencies: ["RandomGenerator", "Sandbox", "TestSupport"]),
+        "Tests/Modules/Visualizer/DrawingTests", dependencies: ["Drawing", "Graphviz", "Simulator", "TestSupport"],
+        exclude: ["Golden"], settings: []),
+    testSuite("Tests/Modules/Visualizer/SandboxTests", dependencies: ["Sandbox", "TestSupport"]),
     testSuite("Tests/Modules/Tools/MessageGeneratorTests", dependencies: ["TestSupport"]),
-    testSuite("Tests/Modules/Visualizer/visualizerTests", dependencies: ["Drawing", "Simulation", "TestSupport"]),
-    testSuite(
-        "Tests/Modules/Benchmarks/LogBenchmarks",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads",
-            "TestSupport", "WriteAheadLog",
-        ], settings: []),
-    testSuite(
-        "Tests/Modules/Benchmarks/StoreBenchmarks",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "TestSupport", "Work",
-        ], settings: []),
+    testSuite("Tests/Modules/Visualizer/visualizerTests", dependencies: ["Drawing", "Simulator", "TestSupport"]),
+    testSuite("Tests/Modules/Benchmarks/LogBenchmarks", dependencies: ["StorageThreads", "TestSupport"], settings: []),
+    testSuite("Tests/Modules/Benchmarks/StoreBenchmarks", dependencies: ["MVCC", "TestSupport"], settings: []),
 ]
 
 /// The linker redirects these functions to the simulated kernel. It can't redirect calls inside a shared library, so
@@ -689,47 +569,21 @@ let testPrograms: [Target] = [
     cModule("Tests/Processes/Benchmarks/AllocationCounter"),
     cModule("Tests/Processes/WholeServer/SystemCalls", settings: [.unsafeFlags(["-fno-builtin"])]),
     module(
-        "Tests/Processes/WholeServer/SimulatedKernel",
-        dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"],
+        "Tests/Processes/WholeServer/SimulatedKernel", dependencies: ["EventLoop", "Simulator", "SystemCalls"],
         settings: [uncheckedExclusivity]),
     executable(
-        "Tests/Processes/WholeServer/whole-server",
-        dependencies: [
-            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer",
-            "EventLoop", "Files", "GRPC", "GRPCProxy", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Leases", "MVCC",
-            "Member", "MemberStorage", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
-            "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace",
-            "V2Server", "Work", "WriteAheadLog",
-        ],
+        "Tests/Processes/WholeServer/whole-server", dependencies: ["GRPCProxy", "SimulatedKernel", "V2Server"],
         linkerSettings: [
             .unsafeFlags(["-static-stdlib"] + simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })
         ]),
+    executable("Tests/Processes/Net/netserver", dependencies: ["CommandTree"], settings: [neverOptimized]),
+    executable("Tests/Processes/Tutorials/own-student", dependencies: ["Files", "Raft"]),
+    executable("Tests/Modules/Server/crashwriter", dependencies: ["StorageThreads"]),
     executable(
-        "Tests/Processes/Net/netserver",
-        dependencies: [
-            "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "OptionReader", "Protobuf",
-            "TLS",
-        ], settings: [neverOptimized]),
+        "Tests/Processes/Benchmarks/MessageBenchmarks", dependencies: ["AllocationCounter", "EtcdAPI", "RaftMessages"]),
+    .systemLibrary(name: "CLibFuzzer", path: "Tests/Processes/Fuzzing/CLibFuzzer"),
     executable(
-        "Tests/Processes/Tutorials/own-student",
-        dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"]),
-    executable(
-        "Tests/Modules/Server/crashwriter",
-        dependencies: [
-            "BoltFile", "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages",
-            "StorageThreads", "WriteAheadLog",
-        ]),
-    executable(
-        "Tests/Processes/Benchmarks/MessageBenchmarks",
-        dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"]),
-    systemLibrary("Tests/Processes/Fuzzing/CLibFuzzer"),
-    executable(
-        "Tests/Processes/Fuzzing/fuzz",
-        dependencies: [
-            "Bcrypt", "BoltFile", "Bytes", "CLibFuzzer", "Disk", "EtcdAPI", "Files", "GRPC", "GzipCoding", "HTTP",
-            "HTTP2Session", "Identifiers", "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
-            "StateMachine", "Trace", "WriteAheadLog", "YAML",
-        ]),
+        "Tests/Processes/Fuzzing/fuzz", dependencies: ["Bcrypt", "CLibFuzzer", "GRPC", "Peers", "Simulator", "YAML"]),
 ]
 
 // MARK: The package

@@ -10,6 +10,8 @@
 // A command collects its output in an `OutputBuffer`, which is then written all at once.
 //
 // This is the last file of the module.
+//
+// READ NEXT  ToolConnection.swift
 
 package import Bytes
 internal import Files

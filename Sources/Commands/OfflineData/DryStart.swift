@@ -17,7 +17,7 @@ internal import Raft
 internal import RaftMessages
 internal import Trace
 
-internal import struct StateMachine.StopReason
+internal import struct Apply.StopReason
 
 extension StoredLog {
     /// Returns the membership at the start of the log, or throws the `StopReason` that a real startup would. If there's

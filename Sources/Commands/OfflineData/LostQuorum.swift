@@ -5,7 +5,7 @@
 // corrupt files. The wrong choice can lose writes that were still on disk.
 //
 // This file reads the directories, running the server's startup checks on each one to see whether a member could start
-// from it. Salvage/Quorum/RecoveryAdvice.swift makes the decision, and RecoveryReport.swift puts it into words.
+// from it. Salvage/LostQuorum/RecoveryAdvice.swift makes the decision, and RecoveryReport.swift puts it into words.
 //
 // The command changes nothing. It only prints the commands to run next.
 //
@@ -24,7 +24,7 @@ internal import Raft
 package import Salvage
 internal import WriteAheadLog
 
-internal import struct StateMachine.StopReason
+internal import struct Apply.StopReason
 
 extension Command {
     package static let recover = Command(

@@ -16,7 +16,7 @@ internal import Files
 internal import Identifiers
 internal import MemberStorage
 internal import Membership
-internal import Salvage
+internal import SnapshotRestore
 internal import TLS
 internal import WriteAheadLog
 

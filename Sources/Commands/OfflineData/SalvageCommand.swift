@@ -18,6 +18,7 @@ internal import Kubernetes
 internal import MemberStorage
 internal import Membership
 internal import Salvage
+internal import SnapshotRestore
 internal import TLS
 internal import WriteAheadLog
 

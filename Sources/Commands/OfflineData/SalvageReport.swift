@@ -14,6 +14,7 @@ internal import Identifiers
 internal import Kubernetes
 internal import Membership
 internal import Salvage
+internal import SnapshotRestore
 
 struct SalvageReport {
     /// The exit code for a salvage that finished, but may have lost data.

@@ -28,7 +28,7 @@ internal import Disk
 internal import Files
 internal import Identifiers
 internal import MVCC
-package import Salvage
+package import SnapshotRestore
 internal import TLS
 
 /// A database file that is open for reading.

@@ -10,7 +10,7 @@ internal import Disk
 internal import Files
 internal import GoText
 package import Identifiers
-internal import Salvage
+internal import SnapshotRestore
 internal import WriteAheadLog
 
 extension Command {

@@ -154,7 +154,7 @@ package final class Peers {
     private var reportedClusters: Set<ClusterID> = []
     /// Reports waiting for the end of the turn.
     private var reports: [PeerReport] = []
-    /// Whether `finishTurn` will be called at the end of this turn.
+    /// Whether `executeBatch` will be called at the end of this turn.
     private var isRegisteredForEndOfTurn = false
     private var timers: [Timer] = []
 
@@ -360,7 +360,7 @@ package final class Peers {
 
 extension Peers: TurnParticipant {
     /// Delivers the queued reports. Any that the delegate causes while handling them go into a new batch.
-    package func finishTurn() {
+    package func executeBatch() {
         isRegisteredForEndOfTurn = false
         let batch = reports
         reports = []

@@ -4,7 +4,7 @@
 // etcd's database format for two purposes: as a temporary database to replay log entries on (WALReplay.swift), and as
 // the final output (SalvageResult.swift). A store can be gigabytes in size, so both are committed in batches.
 //
-// READ NEXT  SnapshotRestore.swift: how this database, or an intact snapshot, becomes a member.
+// READ NEXT  RecoveryAdvice.swift
 
 internal import Backend
 internal import BoltFile

@@ -14,6 +14,7 @@
 //
 // READ NEXT  SalvageFindings.swift
 
+internal import Apply
 internal import Backend
 internal import Bytes
 internal import EtcdAPI
@@ -21,7 +22,6 @@ internal import Identifiers
 internal import MVCC
 internal import Protobuf
 internal import RaftMessages
-internal import StateMachine
 internal import WriteAheadLog
 
 // MARK: - Comparing a database with the log

@@ -19,18 +19,17 @@
 //
 // READ NEXT  DataLossWarnings.swift
 
+internal import Apply
 internal import Auth
 internal import Backend
 internal import BoltFile
 internal import Bytes
 internal import EtcdAPI
 internal import Identifiers
-internal import Leases
 internal import MVCC
 internal import Membership
 internal import Protobuf
 internal import RaftMessages
-internal import StateMachine
 internal import Trace
 internal import WriteAheadLog
 

@@ -1,6 +1,6 @@
 // EtcdServer.swift: connects the member to sockets, disks and timers. START HERE.
 //
-// The member (Sources/Member/Member) does no I/O. It takes requests, timer ticks and disk reports, and returns effects:
+// The member (Sources/Member) does no I/O. It takes requests, timer ticks and disk reports, and returns effects:
 // instructions such as "append these entries" or "send this reply". This module is the shell, the I/O code that feeds
 // the member and executes its effects. A single event loop owns the member, so that loop must never block. Two storage
 // threads write and fsync the write-ahead log (WAL) and the database, and a third thread applies expensive entries:
@@ -56,14 +56,14 @@ package final class EtcdServer {
     // MARK: The member and its turn
 
     package var member: Member
-    /// The member's effects that `finishTurn` hasn't picked up yet.
+    /// The member's effects that `executeBatch` hasn't picked up yet.
     package var output = Member.Output()
     /// The effects being executed. They're kept apart from `output` because executing one can produce more.
     var inFlight = Member.Output()
-    /// When `prepareForInput` scheduled the current call to `finishTurn`, in monotonic nanoseconds. Used to report slow
-    /// turns.
+    /// When `prepareForInput` scheduled the current call to `executeBatch`, in monotonic nanoseconds. Used to report
+    /// slow turns.
     var turnBegan: UInt64 = 0
-    /// The value of `now` at the latest `prepareForInput`, or nil if no call to `finishTurn` is scheduled.
+    /// The value of `now` at the latest `prepareForInput`, or nil if no call to `executeBatch` is scheduled.
     var lastInputTime: Int64?
     /// Replies sent in this turn, for the trace.
     var replied = (count: 0, bytes: 0)

@@ -19,7 +19,7 @@ import Identifiers
 import Raft
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 
 /// A seeded random search for a `Disaster`, for one rule and one cluster size.
 struct Adversary {

@@ -12,7 +12,7 @@
 import Identifiers
 import Raft
 import RaftMessages
-import Simulation
+import Simulator
 package import Trace
 
 /// A step-by-step account of a disaster, next to the same steps with the rule on.

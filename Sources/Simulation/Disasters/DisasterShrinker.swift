@@ -10,7 +10,7 @@
 
 import Identifiers
 import RaftMessages
-import Simulation
+import Simulator
 
 extension Disaster {
     /// The chunk sizes to try deleting, from coarse to fine, and the distance between attempts, both in steps.

@@ -18,7 +18,7 @@
 // SHOWN BY   test_disasters.py
 // READ NEXT  SafetyRule.swift
 
-package import Simulation
+package import Simulator
 
 /// A sequence of steps that breaks a guarantee to the client when a rule is off, but is harmless when it's on.
 package struct Disaster {

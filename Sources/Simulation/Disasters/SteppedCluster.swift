@@ -21,7 +21,7 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import Simulation
+import Simulator
 import Trace
 import Watch
 

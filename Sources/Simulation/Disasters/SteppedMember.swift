@@ -9,6 +9,7 @@
 //
 // READ NEXT  VerifyingClient.swift
 
+import Apply
 import Backend
 import Bytes
 import EtcdAPI
@@ -18,8 +19,7 @@ import Membership
 import MemoryShell
 import Raft
 import RaftMessages
-import Simulation
-import StateMachine
+import Simulator
 import Trace
 import Watch
 

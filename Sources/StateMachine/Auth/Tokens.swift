@@ -18,7 +18,7 @@
 //
 // Signed tokens (JWTs) aren't stored here. The server verifies their signatures instead (SignedTokens.swift).
 //
-// This is the last file in the module. StateMachine/AuthRules.swift lists the permissions each command requires.
+// This is the last file in the module. Apply/AuthRules.swift lists the permissions each command requires.
 //
 // IN ETCD    server/auth/simple_token.go: tokenSimple.
 

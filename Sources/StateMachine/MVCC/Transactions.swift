@@ -151,7 +151,7 @@ extension Store {
     }
 
     /// Whether a range request in any branch asks for a compacted or future revision. The member checks this before
-    /// proposing a transaction (Member/Writes/DisputedWrites.swift).
+    /// proposing a transaction (Member/Cluster/DisputedWrites.swift).
     package func readsMissingRevision(_ request: TxnRequest.View) -> Bool {
         [request.success, request.failure].contains { branch in
             branch.contains { operation in

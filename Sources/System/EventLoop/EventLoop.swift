@@ -37,7 +37,7 @@ internal import Work
 /// An object that collects work during a turn and processes it all at the end.
 package protocol TurnParticipant: AnyObject {
     /// Called at the end of the turn, before the output of connections is written.
-    func finishTurn()
+    func executeBatch()
 }
 
 /// An event loop for sockets, timers, signals and messages from other threads. Use it only on the thread that calls
@@ -228,7 +228,7 @@ package final class EventLoop {
 
     // MARK: The end of a turn
 
-    /// Calls `participant.finishTurn()` at the end of this turn, or the next if this one is already ending and has
+    /// Calls `participant.executeBatch()` at the end of this turn, or the next if this one is already ending and has
     /// spent its work budget. Don't register a participant again until it has been called (track that with a flag).
     package func atEndOfTurn(_ participant: any TurnParticipant) { participants.append(participant) }
 
@@ -238,20 +238,20 @@ package final class EventLoop {
     /// Runs after the timers. Also picks up whatever the previous turn postponed when its budget ran out.
     private func finishTimers() {
         if !deferredWork.isEmpty { runDeferredWork() }
-        finishTurn()
+        processAndFlush()
         measureTurn(hasWaited: false)
         stopIfRequested()
     }
 
     /// Runs after the sockets have been read.
     private func finishReading() {
-        finishTurn()
+        processAndFlush()
         measureTurn(hasWaited: true)
         stopIfRequested()
     }
 
     /// Processes batched work and flushes output until nothing is left or the budgets are spent (EventLoop-L3).
-    private func finishTurn() {
+    private func processAndFlush() {
         var unfinishedSockets: [Socket] = []
         processCollectedWork()
 
@@ -287,7 +287,7 @@ package final class EventLoop {
         count(work: Cost.request)
         var batch = participants
         participants.removeAll()
-        for participant in batch { participant.finishTurn() }
+        for participant in batch { participant.executeBatch() }
         batch.removeAll(keepingCapacity: true)
         if participants.isEmpty { swap(&participants, &batch) }
     }

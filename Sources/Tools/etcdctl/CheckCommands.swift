@@ -18,7 +18,6 @@ internal import Files
 internal import GRPC
 internal import HTTP
 internal import Identifiers
-internal import ToolConnection
 
 let checkCommands = Command(
     group: "check", "commands for checking properties of the etcd cluster",

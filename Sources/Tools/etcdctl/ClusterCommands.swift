@@ -20,7 +20,6 @@ internal import Identifiers
 internal import JSON
 internal import Membership
 internal import Protobuf
-internal import ToolConnection
 
 let clusterCommands =
     [

@@ -20,7 +20,6 @@ internal import GRPC
 internal import GoText
 internal import Identifiers
 internal import Kubernetes
-internal import ToolConnection
 
 let historyCommands = [
     Command(

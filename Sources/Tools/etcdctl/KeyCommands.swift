@@ -15,7 +15,6 @@ internal import GRPC
 internal import GoText
 internal import Identifiers
 internal import Protobuf
-internal import ToolConnection
 
 let keyCommands = [putCommand, getCommand, deleteCommand, compactionCommand]
 

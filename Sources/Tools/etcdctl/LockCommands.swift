@@ -15,7 +15,6 @@ internal import Files
 internal import GRPC
 internal import Identifiers
 internal import Protobuf
-internal import ToolConnection
 
 let lockCommands = [
     Command(

@@ -13,7 +13,6 @@ internal import GRPC
 internal import GoText
 internal import Identifiers
 internal import OfflineData
-internal import ToolConnection
 
 let maintenanceCommands = [
     Command(

@@ -17,7 +17,6 @@ internal import EventLoop
 internal import GRPC
 internal import Identifiers
 internal import TLS
-internal import ToolConnection
 
 let mirrorCommand = Command(
     "make-mirror", taking: "<destination>", "Makes a mirror at the destination etcd cluster",

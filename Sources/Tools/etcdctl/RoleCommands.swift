@@ -9,7 +9,6 @@ internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
 internal import EtcdCaller
-internal import ToolConnection
 
 let roleCommands = Command(
     group: "role", "Role related commands",

@@ -20,7 +20,6 @@ internal import GRPC
 internal import GoText
 internal import OfflineData
 internal import Protobuf
-internal import ToolConnection
 
 let snapshotCommands = Command(
     group: "snapshot", "Manages etcd node snapshots",

@@ -17,7 +17,6 @@ internal import CommandTree
 internal import EtcdAPI
 internal import GoText
 internal import Identifiers
-internal import ToolConnection
 
 let txnCommand = Command(
     "txn", "Processes all the requests in one transaction",

@@ -9,7 +9,6 @@ internal import CommandTree
 internal import EtcdAPI
 internal import EtcdCaller
 internal import GRPC
-internal import ToolConnection
 
 let userCommands = [
     Command(

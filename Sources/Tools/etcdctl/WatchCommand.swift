@@ -19,7 +19,6 @@ internal import GRPC
 internal import GoText
 internal import Identifiers
 internal import JSON
-internal import ToolConnection
 
 let watchCommand = Command(
     "watch", taking: "[key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",

@@ -27,7 +27,6 @@ internal import CommandTree
 internal import EtcdAPI
 internal import Files
 internal import OfflineData
-internal import ToolConnection
 internal import V2Commands
 
 @main

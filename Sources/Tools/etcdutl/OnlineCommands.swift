@@ -20,7 +20,6 @@ internal import GoText
 internal import Identifiers
 internal import OfflineData
 internal import Protobuf
-internal import ToolConnection
 internal import V2Commands
 
 enum OnlineCommands {

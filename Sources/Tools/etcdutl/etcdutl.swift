@@ -20,7 +20,6 @@ internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
 internal import OfflineData
-internal import ToolConnection
 internal import V2Commands
 
 @main

@@ -11,9 +11,9 @@
 //              replay.html         an interactive replay, which opens at the violation
 
 import Bytes
-import Course
 import Disk
 import Files
+import StudentRaft
 
 /// The last-run directory next to a student's program.
 struct LastRunDirectory {

@@ -4,9 +4,9 @@
 // are reused from run to run, because starting one can take longer than a whole run. If a process exits or hangs, we
 // report that as a violation, like any other bug in the student's program.
 
-import Course
 import Disk
 import Files
+import StudentRaft
 
 /// The processes that run a student's program. Each is started when it gets its first input.
 final class StudentProcesses {

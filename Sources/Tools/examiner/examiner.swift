@@ -7,16 +7,15 @@
 // it starts the student's processes (StudentProcesses.swift), reports the first rule that's broken, and runs the
 // visualizer to draw the failing run (LastRunDirectory.swift).
 //
-// READ NEXT  Course.swift
+// READ NEXT  StudentRaft.swift
 
 import Bytes
 import CommandTree
-import Course
 import Disk
 import Files
 import JSON
-import OptionReader
 import ProjectVersion
+import StudentRaft
 
 @main
 struct Examiner {

@@ -15,7 +15,6 @@
 import CommandTree
 import Commands
 import EventLoop
-import OptionReader
 
 /// The playground's own options, and the command to run.
 struct Arguments {

@@ -22,7 +22,7 @@
 // RULES      EtcdAPI-Q1  A client only gets the lock if, at one revision, its key existed and was the oldest.
 //            EtcdAPI-Q2  Giving up on a call never deletes the oldest key.
 // SHOWN BY   Tests/Processes/Cluster/test_lock_handover.py; `whole-server SEED --locks`, which tries random faults
-// READ NEXT  JSONGateway/GatewayJSON.swift.
+// READ NEXT  JSONEncoding/GatewayJSON.swift.
 
 package import Bytes
 package import Identifiers

@@ -1,7 +1,7 @@
 // LoggedRequest.swift: decodes a client's request after etcd has logged or stored it.
 //
 // Any version of etcd may have written these bytes, so we read them leniently (Protobuf/WireOptions.swift). Only tools
-// decode a whole entry this way. A running member does it piece by piece (StateMachine/Command.swift).
+// decode a whole entry this way. A running member does it piece by piece (Apply/Command.swift).
 //
 // READ NEXT  LockQueue.swift
 

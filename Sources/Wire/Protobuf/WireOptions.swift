@@ -12,7 +12,7 @@
 //
 // By default we read like 3.5, apart from the last row, where 3.5.37 and 3.6.18 have switched to a single key too.
 // We're more lenient with what's already in the log, which we have to apply whoever wrote it, and stricter with what
-// we're about to put there (StateMachine/Command.swift).
+// we're about to put there (Apply/Command.swift).
 //
 // READ NEXT  WireMessage.swift
 

@@ -126,7 +126,7 @@ def built(package):
 
 def modules(package):
     """Those of our modules that a program has code from, under their aliases."""
-    ours = {directory.name for directory in [*TOP.glob("Sources/*/*/"), *TOP.glob("Visualizer/*/*/")]}
+    ours = set(re.findall(r'"(?:Sources|Visualizer)/(?:\w+/)*(\w+)"', (TOP / "Package.swift").read_text()))
     symbols = run("nm", "--defined-only", built(package))
     # A Swift symbol starts with `$s`, the length of its module's name, and that name. `Files` and `JSON` are the
     # program's own.

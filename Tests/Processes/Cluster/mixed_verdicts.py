@@ -7,7 +7,7 @@ requests. Each row says which members execute its request:
     etcd          both members of etcd, and not this server
     follower      only the other etcd. The one that received the request rejects it.
 
-RULES covers the rules that etcd changed up to 3.5.30 (StateMachine/Rules.swift). In DISAGREEMENTS, etcd's members
+RULES covers the rules that etcd changed up to 3.5.30 (Apply/Rules.swift). In DISAGREEMENTS, etcd's members
 disagree with each other, or newer releases with older ones. Tutorials/reference/differences.md explains those rows, and
 the random test in test_mixed_agreement.py avoids them.
 """

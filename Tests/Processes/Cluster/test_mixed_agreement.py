@@ -4,7 +4,7 @@
     ETCD_TEST_SEEDS=20 ETCD_TEST_FIRST_SEED=7 pytest Tests/Processes/Cluster/test_mixed_agreement.py
 
 Operators replace the members of a running cluster one by one. If one member executes a log entry that the others
-reject, its data silently diverges, so both implementations must follow the same rules (StateMachine/Rules.swift).
+reject, its data silently diverges, so both implementations must follow the same rules (Apply/Rules.swift).
 
 The requests come from users with few permissions: nested transactions, `prev_kv`, leases, compactions, changes of users
 and roles, and alarms. In between, members are killed, and the other program continues with their directory. After each

@@ -25,4 +25,4 @@ def test_the_functions_on_the_debugging_page_have_line_numbers():
 
 @pytest.mark.skipif(IS_DEBUG_BUILD, reason="the debug build only has line numbers for the core")
 def test_the_release_build_has_line_numbers_outside_the_core_too():
-    assert re.search(r"MainLoop/Turn.swift:[1-9]", location("etcd", "10EtcdServerAAC10finishTurn"))
+    assert re.search(r"MainLoop/Turn.swift:[1-9]", location("etcd", "10EtcdServerAAC12executeBatch"))

@@ -85,7 +85,7 @@ def test_an_exercise_fits_the_source_and_its_chapter(name):
 
 
 def test_a_labs_traces_say_that_its_code_is_modified():
-    startup = TUTORIALS.parent / "Sources/Member/Member/MemberStartup.swift"
+    startup = TUTORIALS.parent / "Sources/Member/MemberStartup.swift"
     assert "modified: true" in output(sys.executable, "-c", WITHOUT_FLAWS, str(TUTORIALS / "labs"), str(startup))
 
 

@@ -93,7 +93,8 @@ extension CodeSite {
         case .servesRead: ("ServingHalf.serveRange", nil)
         case .scansKeys: ("Store.read", nil)
 
-        case .writeAwaitsLeader: ("Proposals.proposePending", "guard !pending.isEmpty, shared.raft.leader != .none")
+        case .writeAwaitsLeader:
+            ("ProposalBatches.proposePending", "guard !pending.isEmpty, shared.raft.leader != .none")
         case .writeAwaitsQuorum: ("Raft.committableIndex", "let index = configuration.voters.committed")
         case .readAwaitsLeader: ("Raft.forwardRead", "guard role == .follower, leader != .none")
 

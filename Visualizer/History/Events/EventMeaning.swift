@@ -7,7 +7,7 @@
 // READ NEXT  DecisionTracker.swift
 
 import Identifiers
-package import Trace
+import Trace
 
 /// What a significant event means.
 package enum EventMeaning: Sendable {

@@ -13,6 +13,7 @@
 // SHOWN BY   test_stored_keys.py
 // READ NEXT  KeyWatcher.swift
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -26,7 +27,6 @@ import MVCC
 import OfflineData
 import Protobuf
 import RaftMessages
-import StateMachine
 import Trace
 import WriteAheadLog
 

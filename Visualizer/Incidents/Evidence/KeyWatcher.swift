@@ -16,7 +16,6 @@ package import EtcdCaller
 import GRPC
 package import History
 package import Identifiers
-import ToolConnection
 import Trace
 
 package struct KeyWatcher: KeySource {

@@ -9,6 +9,7 @@
 // COST     The keys of all revisions and log entries are in memory.
 // READ NEXT  KeySource.swift
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -23,7 +24,6 @@ import Membership
 import OfflineData
 import Protobuf
 import RaftMessages
-import StateMachine
 import WriteAheadLog
 
 package struct StoredData {

@@ -14,7 +14,7 @@ import JSON
 import Member
 import Raft
 import Replay
-import Simulation
+import Simulator
 import Trace
 
 extension Sandbox {

@@ -8,7 +8,7 @@
 
 import Commands
 import History
-import Simulation
+import Simulator
 
 /// The state of a `load` command in progress, shared by its scheduled events.
 final class RunningLoad {

@@ -19,7 +19,7 @@ import Member
 import Membership
 import Protobuf
 import Raft
-import Simulation
+import Simulator
 import Watch
 
 extension Sandbox {

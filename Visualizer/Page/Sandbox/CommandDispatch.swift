@@ -13,7 +13,7 @@ import Drawing
 import Identifiers
 import Raft
 import RaftMessages
-import Simulation
+import Simulator
 
 extension Sandbox {
     private static let roleColumnWidth = 10

@@ -23,7 +23,7 @@ import Identifiers
 import JSON
 import RandomGenerator
 import Replay
-import Simulation
+import Simulator
 import StorageMap
 
 struct DiskAnimation {

@@ -12,7 +12,7 @@ import Bytes
 import Commands
 import Disk
 import Identifiers
-import Simulation
+import Simulator
 import StorageMap
 
 extension SimulatedMember {

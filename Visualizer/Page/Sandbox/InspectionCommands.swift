@@ -11,7 +11,7 @@ import Commands
 import Drawing
 import History
 import Identifiers
-import Simulation
+import Simulator
 import Trace
 
 extension Sandbox {

@@ -10,7 +10,7 @@
 
 import Identifiers
 import Raft
-import Simulation
+import Simulator
 
 struct LostWriteDetector {
     struct Loss {

@@ -20,7 +20,7 @@ import Member
 import Membership
 import Protobuf
 import Raft
-import Simulation
+import Simulator
 
 extension Sandbox {
     /// Asks the leader to hand over to the given member, or to any follower if that's nil.

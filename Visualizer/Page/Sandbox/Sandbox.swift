@@ -22,7 +22,7 @@ import History
 import Identifiers
 import Member
 import Raft
-import Simulation
+import Simulator
 import Watch
 
 package final class Sandbox {

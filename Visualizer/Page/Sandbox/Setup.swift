@@ -11,7 +11,7 @@ import Disasters
 import Member
 import Membership
 import Raft
-import Simulation
+import Simulator
 
 package struct Setup {
     enum Style: String {

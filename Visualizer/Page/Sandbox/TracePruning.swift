@@ -8,7 +8,7 @@
 // This is the last file of the module.
 
 import Identifiers
-import Simulation
+import Simulator
 import Trace
 
 extension Sandbox {

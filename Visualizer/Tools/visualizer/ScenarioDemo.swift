@@ -12,7 +12,7 @@ import Commands
 import Drawing
 import Files
 import History
-import Simulation
+import Simulator
 
 extension Visualizer {
     /// The seed that applies without `--seed`.

@@ -11,7 +11,7 @@ import Commands
 import Disk
 import Files
 import History
-import Simulation
+import Simulator
 
 extension Visualizer {
     private static let maxRequestsFileBytes = 4 << 20

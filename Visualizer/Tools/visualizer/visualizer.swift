@@ -16,6 +16,6 @@
 //     visualizer export DIRECTORY --format ndjson          all members' events, causes before effects
 //
 // This module only connects the modules that do the work. `History` merges the traces,
-// `Simulation` runs the scenarios, `Drawing` draws the diagrams, and `Graphviz` renders them as SVG, PNG or PDF.
+// `Simulator` runs the scenarios, `Drawing` draws the diagrams, and `Graphviz` renders them as SVG, PNG or PDF.
 //
 // READ NEXT  Main.swift

@@ -7,12 +7,12 @@
 //
 // READ NEXT  LogSummary.swift
 
+internal import Apply
 internal import Bytes
 internal import EtcdAPI
 internal import Identifiers
 internal import Protobuf
 internal import RaftMessages
-internal import StateMachine
 
 /// A single key or a range of keys, as given in a request.
 struct KeySpan: Hashable {

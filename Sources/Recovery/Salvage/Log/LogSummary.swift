@@ -6,12 +6,12 @@
 //
 // READ NEXT  LogAlignment.swift
 
+internal import Apply
 internal import Bytes
 internal import EtcdAPI
 internal import Identifiers
 internal import Protobuf
 internal import RaftMessages
-internal import StateMachine
 
 /// What the log says about puts, leases and auth.
 struct LogSummary {

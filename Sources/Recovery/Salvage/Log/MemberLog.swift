@@ -14,12 +14,12 @@
 //
 // READ NEXT  SalvagedLog.swift
 
+internal import Apply
 internal import Bytes
 internal import Identifiers
 internal import Membership
 internal import Protobuf
 internal import RaftMessages
-internal import StateMachine
 internal import WriteAheadLog
 
 /// A Raft log entry found in a WAL.

@@ -1,6 +1,6 @@
 // LeaseService.swift: the keepalive streams that clients use to renew their leases.
 //
-// A lease expires unless it's renewed regularly (Leases/Leases.swift). A client opens one stream for all its leases and
+// A lease expires unless it's renewed regularly (Apply/Leases.swift). A client opens one stream for all its leases and
 // sends a keepalive whenever one is due. We pass each one to the member as a separate request, the same way as a put or
 // a lease grant (UnaryService.swift).
 //

@@ -82,7 +82,7 @@ final class Timers {
     private func wake() {
         wakesAt = nil
 
-        // There's no input to pass. This call updates the member's clock and schedules `finishTurn`, which is enough
+        // There's no input to pass. This call updates the member's clock and schedules `executeBatch`, which is enough
         // for it to do whatever is due.
         server.prepareForInput()
     }

@@ -48,14 +48,14 @@ internal import Trace
 internal import Watch
 
 extension EtcdServer: TurnParticipant {
-    /// Updates the member's clock and schedules `finishTurn`. Call it before passing any input to the member.
+    /// Updates the member's clock and schedules `executeBatch`. Call it before passing any input to the member.
     package func prepareForInput() {
         // The clock can advance during a turn, so telling the member the time once per turn isn't enough. It must never
         // handle an input using a time from before that input arrived (EventLoop-L6).
         let now = now
         guard lastInputTime != now else { return }
 
-        // Only the first input schedules `finishTurn`. Later ones join the same batch.
+        // Only the first input schedules `executeBatch`. Later ones join the same batch.
         if exchange(&lastInputTime, with: now) == nil {
             turnBegan = EventLoop.preciseNow
             loop.atEndOfTurn(self)
@@ -64,7 +64,7 @@ extension EtcdServer: TurnParticipant {
     }
 
     /// Executes the member's effects. The event loop calls this at the end of any turn that called `prepareForInput`.
-    func finishTurn() {
+    func executeBatch() {
         lastInputTime = nil
         if isPaused { return }
 

@@ -8,7 +8,7 @@
 //
 // READ NEXT  ResponseDurations.swift
 
-internal import Alarms
+internal import Apply
 internal import Bytes
 internal import Containers
 internal import EtcdAPI
@@ -19,7 +19,6 @@ internal import Membership
 internal import Peers
 internal import Protobuf
 internal import ServerSettings
-internal import StateMachine
 
 extension MetricTable {
     // MARK: - The member

@@ -20,6 +20,7 @@
 //
 // READ NEXT  MemberSettings.swift
 
+internal import Apply
 internal import Backend
 internal import Bcrypt
 internal import BoltFile
@@ -37,7 +38,6 @@ internal import Peers
 internal import Raft
 internal import RaftMessages
 internal import ServerSettings
-internal import StateMachine
 internal import StorageThreads
 internal import TLS
 internal import Trace

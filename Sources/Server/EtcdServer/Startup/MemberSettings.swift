@@ -10,6 +10,7 @@
 //
 // READ NEXT  DefaultHost.swift
 
+internal import Apply
 internal import Backend
 internal import Bcrypt
 internal import Bytes
@@ -22,7 +23,6 @@ internal import MemberStorage
 internal import Membership
 internal import Raft
 package import ServerSettings
-internal import StateMachine
 internal import TLS
 internal import Watch
 internal import Work

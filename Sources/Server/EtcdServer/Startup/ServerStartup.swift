@@ -16,6 +16,7 @@
 //            then the leader's first entry, the member's name and the cluster version.
 // READ NEXT  MemberLoader.swift
 
+internal import Apply
 internal import Backend
 internal import Disk
 internal import EtcdAPI
@@ -29,7 +30,6 @@ package import MemberStorage
 internal import Membership
 internal import OpenTelemetry
 package import ServerSettings
-internal import StateMachine
 internal import StorageThreads
 
 /// The reason that a server refused to start.

@@ -16,7 +16,8 @@ import Raft
 import RaftMessages
 import RandomGenerator
 import Salvage
-import Simulation
+import Simulator
+import SnapshotRestore
 import TLS
 
 final class RandomDisaster {

@@ -14,7 +14,7 @@ import OfflineData
 import RaftMessages
 import RandomGenerator
 import Salvage
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

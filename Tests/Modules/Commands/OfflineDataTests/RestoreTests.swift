@@ -8,7 +8,7 @@ import Files
 import Foundation
 import Identifiers
 import OfflineData
-import Salvage
+import SnapshotRestore
 import TestSupport
 import Testing
 

@@ -13,7 +13,7 @@ import Membership
 import Protobuf
 import Raft
 import RaftMessages
-import Simulation
+import Simulator
 
 /// A copy of a member's data directory.
 struct DirectoryCopy {

@@ -17,7 +17,7 @@ struct ConformanceTests {
     }
 
     @Test(
-        "our output matches on at least 90% of the library's test scripts",
+        "our output matches on all of the library's test scripts",
         .enabled(if: Settings.conformanceDirectory != nil, "needs a checkout of etcd-io/raft in ETCD_RAFT_SCRIPTS"))
     func matchesUpstreamScripts() throws {
         let directory = try #require(Settings.conformanceDirectory)
@@ -45,9 +45,9 @@ struct ConformanceTests {
             if let difference = outcome.difference { print("  not \(outcome.name): \(difference)") }
         }
         // The first two checks keep the test from passing on an incomplete set of scripts.
-        #expect(outcomes.count >= 40, "scripts are missing from \(directory.path)")
+        #expect(outcomes.count >= 41, "scripts are missing from \(directory.path)")
         #expect(comparedLines > 3_000, "too few lines of output were compared")
-        #expect(agreeing * 10 >= outcomes.count * 9)
+        #expect(agreeing == outcomes.count)
     }
 
     /// Returns the first difference, or nil.

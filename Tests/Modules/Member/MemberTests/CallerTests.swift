@@ -1,5 +1,6 @@
 // CallerTests.swift: authorization of every call for several users, and etcd's past vulnerabilities.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -7,7 +8,6 @@ import Member
 import MemoryShell
 import Protobuf
 import RaftMessages
-import StateMachine
 import TestSupport
 import Testing
 import Watch

@@ -1,5 +1,6 @@
 // CrashTests.swift: which data a crash may lose, and how a member continues after a restart.
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -12,7 +13,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 import Watch
 

@@ -16,6 +16,7 @@
 //
 //     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 swift test -c release --filter ExpensiveRequestTests
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -28,7 +29,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RandomGenerator
-import StateMachine
 import TestSupport
 import Testing
 import Watch

@@ -1,5 +1,6 @@
 // FirstStepsTests.swift: a cluster with one member: its first start, and its responses to clients.
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -12,7 +13,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 
 @Suite("One member")

@@ -1,5 +1,6 @@
 // ForcedClusterTests.swift: one member continues alone after its cluster has lost the quorum.
 
+import Apply
 import Backend
 import Bytes
 import EtcdAPI
@@ -10,7 +11,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 
 @Suite("Forcing a new cluster")

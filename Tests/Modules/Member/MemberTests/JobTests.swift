@@ -1,5 +1,6 @@
 // JobTests.swift: what a member does while its serving half is busy with a background job, and afterward.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -9,7 +10,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 import Trace
 import Watch

@@ -12,6 +12,7 @@
 // One more, 20271, is among the CrashTests of BoltFile: both meta pages of a database referred to a page that did not
 // exist.
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -21,7 +22,6 @@ import MVCC
 import Member
 import MemoryShell
 import Protobuf
-import StateMachine
 import Testing
 import Watch
 import Work

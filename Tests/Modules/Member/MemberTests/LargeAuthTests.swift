@@ -1,12 +1,12 @@
 // LargeAuthTests.swift: thousands of users, roles and permissions do not make a turn long.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
 import Member
 import Protobuf
-import StateMachine
 import Testing
 import Work
 

@@ -1,5 +1,6 @@
 // LeaderCallTests.swift: moving the leadership, promoting learners, and the cluster version.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -9,7 +10,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 
 @Suite("Requests that depend on the leader")

@@ -1,5 +1,6 @@
 // LeaseCallTests.swift: how keepalive, TimeToLive and list requests are queued, forwarded and authorized.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -7,7 +8,6 @@ import Member
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 import Work
 

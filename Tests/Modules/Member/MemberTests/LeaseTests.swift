@@ -1,5 +1,6 @@
 // LeaseTests.swift: when a lease expires, and which member may renew it.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -7,7 +8,6 @@ import MVCC
 import Member
 import MemoryShell
 import RaftMessages
-import StateMachine
 import Testing
 import Work
 

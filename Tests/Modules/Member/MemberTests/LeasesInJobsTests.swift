@@ -1,5 +1,6 @@
 // LeasesInJobsTests.swift: one client's expensive requests must not make another client's lease expire.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -7,7 +8,6 @@ import Member
 import MemoryShell
 import Protobuf
 import RaftMessages
-import StateMachine
 import TestSupport
 import Testing
 import Work

@@ -1,5 +1,6 @@
 // LimitTests.swift: queue and per-turn work limits, and how they affect watches, backups and snapshots.
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -12,7 +13,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 import Watch
 import Work

@@ -1,5 +1,6 @@
 // RebuiltSnapshotTests.swift: a lost snapshot is rebuilt from the log. test_lost_files.py does this with real files.
 
+import Apply
 import Backend
 import Bytes
 import EtcdAPI
@@ -10,7 +11,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 
 @Suite("Rebuilding a lost snapshot")

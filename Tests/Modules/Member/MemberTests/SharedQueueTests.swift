@@ -1,11 +1,11 @@
 // SharedQueueTests.swift: a client that fills one of the member's queues doesn't starve lighter clients.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
 import Member
 import Protobuf
-import StateMachine
 import Testing
 
 @Suite struct SharedQueueTests {

@@ -1,5 +1,6 @@
 // StartingTests.swift: a member's startup checks, log replay and first election.
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -12,7 +13,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 import Work
 

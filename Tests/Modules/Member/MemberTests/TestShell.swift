@@ -3,12 +3,12 @@
 // The member runs in a `MemoryShell`. A test decides when each disk has finished its work, or calls `runUntilIdle()` to
 // finish everything. It then checks the member's responses as text.
 
+import Apply
 import Backend
 import BoltFile
 import Bytes
 import EtcdAPI
 import Identifiers
-import Leases
 import MVCC
 import Member
 import Membership
@@ -16,7 +16,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 import Trace
 import Watch

@@ -1,5 +1,6 @@
 // VersionTests.swift: what a member does when its version changes, and when it replays such a change.
 
+import Apply
 import Backend
 import Bytes
 import EtcdAPI
@@ -10,7 +11,6 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
-import StateMachine
 import Testing
 import Trace
 import Work

@@ -1,12 +1,12 @@
 // WaitingReadTests.swift: a user who loses a permission while a read waits sees nothing that is written afterwards.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Identifiers
 import Member
 import Protobuf
 import RaftMessages
-import StateMachine
 import Testing
 import Watch
 import Work

@@ -6,6 +6,7 @@
 //
 // READ NEXT  Corruption.swift
 
+import Apply
 import Bytes
 import Disk
 import EtcdAPI
@@ -14,8 +15,7 @@ import Member
 import Protobuf
 import Raft
 import RandomGenerator
-import Simulation
-import StateMachine
+import Simulator
 
 /// The files of one member, by their names.
 typealias MemberFiles = [String: [UInt8]]

@@ -11,7 +11,7 @@ import Protobuf
 import RaftMessages
 import RandomGenerator
 import Salvage
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import WriteAheadLog

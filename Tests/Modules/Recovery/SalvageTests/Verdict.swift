@@ -14,7 +14,7 @@ import MemberStorage
 import Protobuf
 import RandomGenerator
 import Salvage
-import Simulation
+import Simulator
 
 /// The contents of a salvaged database, and what salvage reported about it.
 struct Outcome {

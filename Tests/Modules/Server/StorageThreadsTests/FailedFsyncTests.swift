@@ -12,7 +12,7 @@ import MemberStorage
 import Raft
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

@@ -8,7 +8,7 @@ import MemberStorage
 import Protobuf
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

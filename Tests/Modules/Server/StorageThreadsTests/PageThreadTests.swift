@@ -11,7 +11,7 @@ import MemberStorage
 import Raft
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import StorageThreads
 import TestSupport
 import Testing

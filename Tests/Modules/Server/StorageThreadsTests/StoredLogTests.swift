@@ -9,7 +9,7 @@ import Protobuf
 import Raft
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

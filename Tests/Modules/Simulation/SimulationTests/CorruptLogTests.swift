@@ -1,6 +1,6 @@
 // CorruptLogTests.swift: random runs in which disks also lose WAL data that was already fsynced.
 
-import Simulation
+import Simulator
 import Testing
 
 @Suite("Corrupt WALs")

@@ -6,7 +6,7 @@
 import Disk
 import Identifiers
 import RaftMessages
-import Simulation
+import Simulator
 import Testing
 
 @Suite("A crash while forcing a new cluster")

@@ -6,7 +6,7 @@
 import Foundation
 import Member
 import Raft
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

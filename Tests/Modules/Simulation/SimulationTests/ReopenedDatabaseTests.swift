@@ -10,7 +10,7 @@
 // several times after the first write of the next process.
 
 import Identifiers
-import Simulation
+import Simulator
 import Testing
 
 @Suite("A database that is reopened after a kill")

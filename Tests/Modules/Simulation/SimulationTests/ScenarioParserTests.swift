@@ -1,7 +1,7 @@
 // ScenarioParserTests.swift: parsing the commands of scenarios, and the messages for invalid commands.
 
 import RaftMessages
-import Simulation
+import Simulator
 import Testing
 
 @Suite("Scenario commands")

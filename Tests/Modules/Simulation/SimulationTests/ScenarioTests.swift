@@ -6,7 +6,7 @@
 
 import Drawing
 import Foundation
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

@@ -1,6 +1,6 @@
 // ShrinkerTests.swift: the shrinker, with numbers as steps.
 
-import Simulation
+import Simulator
 import Testing
 
 @Suite("Shrinker")

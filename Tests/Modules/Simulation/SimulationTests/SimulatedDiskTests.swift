@@ -4,7 +4,7 @@ import Bytes
 import Disk
 import Foundation
 import RandomGenerator
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

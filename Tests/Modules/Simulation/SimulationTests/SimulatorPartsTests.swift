@@ -2,7 +2,7 @@
 
 import Identifiers
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 
 @Suite("Parts of the simulator")

@@ -8,7 +8,7 @@
 import Bytes
 import Disk
 import RandomGenerator
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

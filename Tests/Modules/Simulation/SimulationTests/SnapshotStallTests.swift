@@ -3,7 +3,7 @@
 import Identifiers
 import Member
 import Raft
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

@@ -1,12 +1,12 @@
 // CommandTests.swift: reading commands from the logs of three etcd versions, and writing them.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Foundation
 import Identifiers
 import Protobuf
 import RaftMessages
-import StateMachine
 import TestSupport
 import Testing
 

@@ -1,13 +1,12 @@
 // LeasesTests.swift: leases and their keys, as entries of the log change them.
 
+import Apply
 import Backend
 import Bytes
 import EtcdAPI
 import Identifiers
-import Leases
 import MVCC
 import Protobuf
-import StateMachine
 import Testing
 
 @Suite("Leases in the state machine")

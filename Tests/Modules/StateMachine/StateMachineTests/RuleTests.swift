@@ -1,8 +1,9 @@
-// RuleTests.swift: the rules that releases of etcd 3.5 have changed (StateMachine/Rules.swift).
+// RuleTests.swift: the rules that releases of etcd 3.5 have changed (Apply/Rules.swift).
 //
 // Each row is an entry that an earlier release would apply, or reject, differently. Its `error` is what this server
 // and all current releases do. The rules about compactions and learners have tests in their own modules.
 
+import Apply
 import Auth
 import Bytes
 import EtcdAPI
@@ -10,7 +11,6 @@ import Identifiers
 import MVCC
 import Protobuf
 import RaftMessages
-import StateMachine
 import Testing
 import Work
 

@@ -1,6 +1,6 @@
 // StateMachineTests.swift: commands applied to a database in memory, without Raft and without clients.
 
-import Alarms
+import Apply
 import Backend
 import BoltFile
 import Bytes
@@ -10,7 +10,6 @@ import MVCC
 import Membership
 import Protobuf
 import RaftMessages
-import StateMachine
 import Testing
 import Trace
 import Work

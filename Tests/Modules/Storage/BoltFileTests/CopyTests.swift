@@ -3,7 +3,7 @@
 import BoltFile
 import Bytes
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 
 /// A file with random content that was written in several commits.

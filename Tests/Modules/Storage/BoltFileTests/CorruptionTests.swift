@@ -3,7 +3,7 @@
 import BoltFile
 import Bytes
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 
 @Suite("Corrupt files")

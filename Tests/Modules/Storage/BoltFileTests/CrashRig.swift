@@ -18,7 +18,7 @@ import Bytes
 import Disk
 import MemberStorage
 import RandomGenerator
-import Simulation
+import Simulator
 import Work
 
 /// Bugs that the crash tests must detect.

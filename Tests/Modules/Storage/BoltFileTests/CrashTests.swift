@@ -3,7 +3,7 @@
 // In etcd's issue 20271, both meta pages of a database referred to a page that did not exist.
 
 import BoltFile
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

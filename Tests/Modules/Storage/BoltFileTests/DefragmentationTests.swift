@@ -5,7 +5,7 @@
 import BoltFile
 import Bytes
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 import Work
 

@@ -4,7 +4,7 @@ import BoltFile
 import Bytes
 import Foundation
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 
 @Suite("Interpolation search")

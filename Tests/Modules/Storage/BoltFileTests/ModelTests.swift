@@ -8,7 +8,7 @@
 import BoltFile
 import Bytes
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 
 /// The expected content: a dictionary for each bucket, by path.

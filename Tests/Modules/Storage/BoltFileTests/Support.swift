@@ -7,7 +7,7 @@ import BoltFile
 import Bytes
 import Foundation
 import JSON
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

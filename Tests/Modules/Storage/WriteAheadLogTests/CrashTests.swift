@@ -20,7 +20,7 @@ import Foundation
 import Identifiers
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import WriteAheadLog

@@ -3,7 +3,7 @@
 import Bytes
 import Disk
 import RaftMessages
-import Simulation
+import Simulator
 import WriteAheadLog
 
 /// Counts the writes to a simulated disk, and those that are not aligned or overwrite data.

@@ -4,7 +4,7 @@ import Bytes
 import Protobuf
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

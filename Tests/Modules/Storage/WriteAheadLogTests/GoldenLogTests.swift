@@ -7,7 +7,7 @@ import Foundation
 import Identifiers
 import Protobuf
 import RaftMessages
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import WriteAheadLog

@@ -5,7 +5,7 @@ import Disk
 import Identifiers
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import WriteAheadLog
 
 /// Creates a small log on a simulated disk. A new file is started after 16 KiB unless a test sets another size.

@@ -5,7 +5,7 @@ import Disk
 import Identifiers
 import Protobuf
 import RaftMessages
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

@@ -5,7 +5,7 @@ import Disk
 import Identifiers
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

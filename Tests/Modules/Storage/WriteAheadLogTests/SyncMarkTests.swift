@@ -4,7 +4,7 @@ import Bytes
 import Disk
 import Identifiers
 import RaftMessages
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

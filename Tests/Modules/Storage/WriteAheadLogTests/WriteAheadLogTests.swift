@@ -6,7 +6,7 @@ import Identifiers
 import Protobuf
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import Testing
 import WriteAheadLog
 

@@ -50,7 +50,7 @@ internal import Testing
         final class Worker: TurnParticipant {
             let loop = EventLoop()
             var calls = 0
-            func finishTurn() {
+            func executeBatch() {
                 calls += 1
                 loop.count(work: 1_000)
                 if calls < 100 { loop.atEndOfTurn(self) } else { loop.stop() }

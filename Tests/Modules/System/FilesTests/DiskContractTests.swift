@@ -5,7 +5,7 @@ import Bytes
 import Disk
 import Files
 import RandomGenerator
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

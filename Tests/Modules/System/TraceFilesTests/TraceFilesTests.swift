@@ -6,7 +6,7 @@ import Files
 import Foundation
 import Identifiers
 import RandomGenerator
-import Simulation
+import Simulator
 import Synchronization
 import TestSupport
 import Testing

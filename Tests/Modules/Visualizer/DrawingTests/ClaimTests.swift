@@ -11,7 +11,7 @@ import History
 import Identifiers
 import Raft
 import RandomGenerator
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

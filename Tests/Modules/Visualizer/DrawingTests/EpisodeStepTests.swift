@@ -5,7 +5,7 @@
 import Drawing
 import History
 import Identifiers
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

@@ -8,7 +8,7 @@ import Foundation
 import Graphviz
 import History
 import Identifiers
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

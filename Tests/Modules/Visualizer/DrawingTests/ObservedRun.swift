@@ -14,7 +14,7 @@ import Member
 import Raft
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import Trace
 
 final class ObservedRun {

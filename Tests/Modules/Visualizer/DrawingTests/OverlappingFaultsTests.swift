@@ -2,7 +2,7 @@
 
 import Drawing
 import History
-import Simulation
+import Simulator
 import Testing
 import Trace
 

@@ -7,7 +7,7 @@
 import Drawing
 import Foundation
 import History
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

@@ -8,7 +8,7 @@ import History
 import Identifiers
 import Member
 import RandomGenerator
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

@@ -7,7 +7,7 @@ import Drawing
 import History
 import Identifiers
 import Raft
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

@@ -10,7 +10,7 @@ import Member
 import Raft
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import TLAExport
 import TestSupport
 import Testing

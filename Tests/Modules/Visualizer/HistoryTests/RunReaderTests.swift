@@ -6,7 +6,7 @@ import Files
 import Foundation
 import History
 import Identifiers
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 import Trace

@@ -5,7 +5,7 @@ import History
 import Identifiers
 import JSON
 import Raft
-import Simulation
+import Simulator
 import Testing
 import Trace
 

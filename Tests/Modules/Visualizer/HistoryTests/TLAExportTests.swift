@@ -9,7 +9,7 @@ import JSON
 import Member
 import Raft
 import RaftMessages
-import Simulation
+import Simulator
 import TLAExport
 import TestSupport
 import Testing

@@ -10,7 +10,7 @@ import JSON
 import Member
 import Raft
 import RaftMessages
-import Simulation
+import Simulator
 import Trace
 
 /// A simulated cluster and its trace.

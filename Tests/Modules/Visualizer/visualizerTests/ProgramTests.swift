@@ -2,7 +2,7 @@
 
 import Drawing
 import Foundation
-import Simulation
+import Simulator
 import TestSupport
 import Testing
 

@@ -12,7 +12,7 @@
 import Bytes
 import Identifiers
 import JSON
-import Simulation
+import Simulator
 import Trace
 
 /// A fuzz target. `decode` returns normally for invalid input, and traps if it finds a bug.

@@ -18,7 +18,7 @@ import Identifiers
 import Protobuf
 import RaftMessages
 import RandomGenerator
-import Simulation
+import Simulator
 import WriteAheadLog
 
 extension Decoder {

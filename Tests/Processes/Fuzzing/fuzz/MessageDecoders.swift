@@ -10,11 +10,11 @@
 //
 // READ NEXT  FileDecoders.swift: files on disk.
 
+import Apply
 import Bytes
 import EtcdAPI
 import Protobuf
 import RaftMessages
-import StateMachine
 
 extension Decoder {
     static var messages: [Decoder] {

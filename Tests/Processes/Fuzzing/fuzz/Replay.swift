@@ -20,7 +20,7 @@
 import Bytes
 import Glibc
 import RandomGenerator
-import Simulation
+import Simulator
 
 /// Runs one decoder with seeds and mutated copies of them.
 @safe struct Replay {

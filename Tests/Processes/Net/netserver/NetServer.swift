@@ -13,11 +13,11 @@
 // Events for operators are printed to standard output, one per line.
 
 internal import Bytes
+internal import CommandTree
 internal import EventLoop
 internal import GRPC
 internal import HTTP
 internal import HTTP2Session
-internal import OptionReader
 internal import TLS
 
 #if canImport(Glibc)

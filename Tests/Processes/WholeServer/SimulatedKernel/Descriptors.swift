@@ -4,7 +4,7 @@
 
 internal import Glibc
 internal import RandomGenerator
-internal import Simulation
+internal import Simulator
 internal import SystemCalls
 
 /// The error of a system call.

@@ -6,7 +6,7 @@ internal import Bytes
 internal import Disk
 internal import Glibc
 internal import RandomGenerator
-internal import Simulation
+internal import Simulator
 internal import SystemCalls
 
 /// A system call's six arguments. Each accessor takes the argument's position in the C signature, starting at 0.

@@ -9,7 +9,7 @@ internal import Bytes
 internal import Disk
 internal import Glibc
 internal import RandomGenerator
-internal import Simulation
+internal import Simulator
 internal import SystemCalls
 
 /// An open file or directory.

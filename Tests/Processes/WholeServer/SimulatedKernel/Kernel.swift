@@ -19,7 +19,7 @@
 
 internal import EventLoop
 package import RandomGenerator
-import Simulation
+import Simulator
 internal import SystemCalls
 
 /// The kernel of all machines. Only the thread that has the processor uses it.

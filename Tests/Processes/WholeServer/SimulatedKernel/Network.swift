@@ -15,7 +15,7 @@
 package import Bytes
 internal import Glibc
 internal import RandomGenerator
-internal import Simulation
+internal import Simulator
 
 package struct Address: Hashable {
     package var machine: Int

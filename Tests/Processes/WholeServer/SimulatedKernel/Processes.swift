@@ -7,7 +7,7 @@
 // READ NEXT  Descriptors.swift
 
 package import RandomGenerator
-package import Simulation
+package import Simulator
 internal import SystemCalls
 
 package final class Machine {

@@ -54,8 +54,7 @@ class Mutant:
 
     @property
     def module(self):
-        # Paths have the form Sources/LAYER/MODULE/...
-        return Path(self.path).parts[2]
+        return module_directory(self.path).name
 
     @property
     def switch(self):
@@ -66,17 +65,24 @@ class Mutant:
         return f"{self.path}:{self.line}: {self.name}"
 
 
+def module_directory(path):
+    """A file's module is in Sources/LAYER/MODULE, unless the layer is a module itself, as Member is."""
+    layer = Path(*Path(path).parts[:2])
+    return layer if (CHECKOUT / layer / f"{layer.name}.swift").exists() else Path(*Path(path).parts[:3])
+
+
 def core_mutants(find):
     """Lists the mutants of the whole core. `find` is `clauses` or `statements`."""
     mutants = []
+    counts = Counter()
     for layer in CORE_LAYERS:
-        for module in sorted((CHECKOUT / "Sources" / layer).glob("*/")):
-            in_module = []
-            for file in sorted(module.rglob("*.swift")):
-                path = str(file.relative_to(CHECKOUT))
-                if not IGNORED_FILES.search(path):
-                    in_module += mutants_in(path, file.read_text(encoding="utf-8"), find, first_number=len(in_module))
-            mutants += in_module
+        for file in sorted((CHECKOUT / "Sources" / layer).rglob("*.swift")):
+            path = str(file.relative_to(CHECKOUT))
+            if not IGNORED_FILES.search(path):
+                module = module_directory(path)
+                in_file = mutants_in(path, file.read_text(encoding="utf-8"), find, first_number=counts[module])
+                counts[module] += len(in_file)
+                mutants += in_file
     return mutants
 
 

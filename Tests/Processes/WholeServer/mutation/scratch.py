@@ -13,7 +13,7 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
-from .mutants import CHECKOUT, CORE_LAYERS, with_switches
+from .mutants import CHECKOUT, CORE_LAYERS, module_directory, with_switches
 
 COPY = CHECKOUT / ".build/planted"
 BINARIES = COPY / ".build/debug"
@@ -113,7 +113,7 @@ def mutated_files(mutants, binaries):
     files = {}
     for path, in_file in by_path.items():
         files[path] = with_switches((CHECKOUT / path).read_text(encoding="utf-8"), in_file)
-        module = Path(*Path(path).parts[:3])
+        module = module_directory(path)
         files[f"{module}/MutantProbe.swift"] = PROBE.replace("MODULE", module.name)
 
     manifest = (CHECKOUT / "Package.swift").read_text(encoding="utf-8")

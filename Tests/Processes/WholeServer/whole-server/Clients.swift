@@ -17,7 +17,7 @@ import Identifiers
 import Member
 import Protobuf
 import SimulatedKernel
-import Simulation
+import Simulator
 
 /// A blocking etcd client that checks its responses against the history. Times are in microseconds.
 final class Client {

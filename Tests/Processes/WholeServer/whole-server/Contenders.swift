@@ -13,7 +13,7 @@ import GRPC
 import Identifiers
 import Protobuf
 import SimulatedKernel
-import Simulation
+import Simulator
 
 /// One client's attempt to get the lock with one lease.
 final class Contender {

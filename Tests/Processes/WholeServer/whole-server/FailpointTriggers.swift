@@ -10,7 +10,7 @@ import EtcdCaller
 import GRPC
 import Protobuf
 import SimulatedKernel
-import Simulation
+import Simulator
 
 extension Operator {
     /// Arms a failpoint on one member and tries to trigger it. Not reaching the failpoint isn't an error.

@@ -9,6 +9,7 @@
 //
 // READ NEXT  StrictChecker.swift
 
+import Apply
 import Bytes
 import Disk
 import EtcdAPI
@@ -17,13 +18,11 @@ import EventLoop
 import GRPC
 import HTTP
 import Identifiers
-import Leases
 import Member
 import Protobuf
 import Raft
 import SimulatedKernel
-import Simulation
-import StateMachine
+import Simulator
 
 extension Operator {
     /// Checks that the cluster has converged, and that the departed clients left nothing behind.

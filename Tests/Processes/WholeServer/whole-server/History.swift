@@ -20,7 +20,7 @@ import Protobuf
 import Raft
 import RaftMessages
 import SimulatedKernel
-import Simulation
+import Simulator
 
 final class History {
     /// One committed entry, with the result and the state that the model computed for it.

@@ -11,7 +11,7 @@ import EtcdAPI
 import EtcdCaller
 import Identifiers
 import SimulatedKernel
-import Simulation
+import Simulator
 
 extension Operator {
     /// The faults that apply to this cluster. CamelCase names come from etcd's robustness tests.

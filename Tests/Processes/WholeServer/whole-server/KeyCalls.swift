@@ -9,7 +9,7 @@ import GRPC
 import Identifiers
 import Protobuf
 import SimulatedKernel
-import Simulation
+import Simulator
 
 extension Client {
     /// Performs one random operation. The run's traffic profile sets the mix, with each number worth 5%.

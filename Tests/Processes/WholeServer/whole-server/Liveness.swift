@@ -8,6 +8,7 @@
 //     renewed leases survive     when their client talks to a follower that's far from the leader
 //     compactions finish         even if they're requested faster than a busy member completes them
 
+import Apply
 import Bytes
 import EtcdAPI
 import EtcdCaller
@@ -18,8 +19,7 @@ import Member
 import Protobuf
 import Raft
 import SimulatedKernel
-import Simulation
-import StateMachine
+import Simulator
 import Synchronization
 
 struct Liveness {

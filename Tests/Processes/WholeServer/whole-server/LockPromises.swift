@@ -15,7 +15,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Protobuf
-import Simulation
+import Simulator
 
 final class LockPromises {
     /// The keys of the clients that were told that they own a lock, until those keys are deleted.

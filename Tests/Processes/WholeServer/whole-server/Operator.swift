@@ -10,7 +10,7 @@ import EtcdAPI
 import EtcdCaller
 import GRPCProxy
 import SimulatedKernel
-import Simulation
+import Simulator
 
 final class Operator {
     let run: Run

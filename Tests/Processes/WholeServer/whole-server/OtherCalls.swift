@@ -10,7 +10,7 @@ import HTTP2Session
 import Identifiers
 import Protobuf
 import SimulatedKernel
-import Simulation
+import Simulator
 
 extension Client {
     /// Holds a lease for a while and uses it. Sometimes the client then leaves it to expire.

@@ -13,6 +13,7 @@
 //
 // READ NEXT  SyncedLogs.swift
 
+import Apply
 import Backend
 import EtcdServer
 import EventLoop
@@ -26,8 +27,7 @@ import Membership
 import Raft
 import ServerSettings
 import SimulatedKernel
-import Simulation
-import StateMachine
+import Simulator
 internal import V2Server
 import WriteAheadLog
 

@@ -10,7 +10,7 @@ import EtcdAPI
 import GRPC
 import Identifiers
 import Protobuf
-import Simulation
+import Simulator
 
 extension Client {
     /// Opens a watch stream and sends it a few bursts of random requests.

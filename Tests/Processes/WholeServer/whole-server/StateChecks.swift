@@ -5,19 +5,17 @@
 //
 // READ NEXT  KeyCalls.swift
 
-import Alarms
+import Apply
 import Auth
 import Backend
 import Bytes
 import EtcdAPI
 import Identifiers
-import Leases
 import MVCC
 import Membership
 import Protobuf
 import RaftMessages
-import Simulation
-import StateMachine
+import Simulator
 internal import Work
 
 extension History {

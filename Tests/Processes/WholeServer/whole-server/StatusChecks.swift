@@ -5,6 +5,7 @@
 //
 // READ NEXT  Watchers.swift
 
+import Apply
 import Backend
 import Bytes
 import Disk
@@ -14,8 +15,7 @@ import Identifiers
 import MemberStorage
 import Membership
 import SimulatedKernel
-import Simulation
-import StateMachine
+import Simulator
 import TLS
 import Trace
 

@@ -16,7 +16,7 @@ import Identifiers
 import Member
 import Membership
 import SimulatedKernel
-import Simulation
+import Simulator
 
 extension StrictChecker {
     private static let unknownMember = MemberID(rawValue: 7)
@@ -183,8 +183,8 @@ extension StrictChecker {
         if run.servers.count == 1 { expect(MemberRemoveRequest(id: server.id), fails: .notEnoughStartedMembers) }
         if run.servers.count == 3 { checkQuorumWithAbsentVoters() }
 
-        // Some of the rejected changes are in the Raft log, because they could only be checked once they were committed.
-        // In half the runs we restart the member, since replaying those entries must have no effect either.
+        // Some of the rejected changes are in the Raft log, because they could only be checked once they were
+        // committed. In half the runs we restart the member, since replaying those entries must have no effect either.
         if chance(500) { restart() }
         let remaining = expect(MemberRemoveRequest(id: learner)).members
         require(remaining.count == run.servers.count, "the learner wasn't removed")

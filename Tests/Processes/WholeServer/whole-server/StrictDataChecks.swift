@@ -2,6 +2,7 @@
 //
 // READ NEXT  StrictClusterChecks.swift
 
+import Apply
 import Bytes
 import EtcdAPI
 import GRPC
@@ -10,8 +11,7 @@ import MVCC
 import Member
 import Protobuf
 import SimulatedKernel
-import Simulation
-import StateMachine
+import Simulator
 
 extension StrictChecker {
     /// Checks request validation, including the limit of 128 operations. An invalid request that reached the log could

@@ -11,7 +11,7 @@ import Identifiers
 import Protobuf
 import Raft
 import RaftMessages
-import Simulation
+import Simulator
 import WriteAheadLog
 
 /// Tracks what's durable in one member's write-ahead log (WAL).

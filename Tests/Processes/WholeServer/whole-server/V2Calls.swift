@@ -13,7 +13,7 @@
 import Bytes
 import JSON
 import SimulatedKernel
-import Simulation
+import Simulator
 
 struct V2Client {
     let run: Run

@@ -18,7 +18,7 @@ import EventLoop
 import GRPC
 import Identifiers
 import SimulatedKernel
-import Simulation
+import Simulator
 
 extension Client {
     /// Written when all faults have ended.

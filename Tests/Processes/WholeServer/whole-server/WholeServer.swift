@@ -18,11 +18,11 @@
 // READ NEXT  ../SimulatedKernel/Kernel.swift for the machinery, or SmallThresholds.swift for the run.
 
 import Bytes
+import CommandTree
 import Files
-import OptionReader
 import RandomGenerator
 import SimulatedKernel
-import Simulation
+import Simulator
 import Synchronization
 import TLS
 import Work

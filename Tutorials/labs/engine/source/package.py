@@ -23,7 +23,7 @@ import engine
 Files = dict[str, bytes]
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[4]
-DIRECTORIES_WITH_FLAWS = ("Sources/Consensus/Raft", "Sources/Member/Member", "Sources/Simulation/Simulation")
+DIRECTORIES_WITH_FLAWS = ("Sources/Consensus/Raft", "Sources/Member", "Sources/Simulation/Simulator")
 
 #: Replaces each file that defines flaws. The type has to stay, because the options and the simulator refer to it.
 NO_FLAWS = """// This copy has none of the mistakes that the project's tests can switch on.
@@ -122,7 +122,7 @@ def without_spoiler(path: str, text: str, words: str) -> str:
 def without_flaws(path: str, text: str) -> str:
     """Strips the deliberate bugs from a Swift file. Raises SourceMismatch if a use of one remains."""
     if path.endswith("Flaws.swift"):
-        _sources, _layer, module, *_ = path.split("/")
+        module = path.split("/")[-2]
         return NO_FLAWS % module
     if "flaw" not in text and " has(" not in text:
         return text

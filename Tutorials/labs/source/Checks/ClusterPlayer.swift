@@ -1,14 +1,14 @@
 // ClusterPlayer.swift: runs a script against a simulated cluster.
 //
 // A line's result is whatever the clients received while it ran. Most scripts only need the commands below. See
-// Sources/Simulation/Simulation/Scenarios/ScenarioCommands.swift for the rest.
+// Sources/Simulation/Simulator/Scenarios/ScenarioCommands.swift for the rest.
 //
 //     members n1 n2 n3 | elect n1 | put n1 x=1 | read n1 x | run MILLISECONDS | show
 //     partition n1 | n2 n3            lasts until `heal`
 //     crash n1                        lasts until `restart n1`
 
 import Bytes
-import Simulation
+import Simulator
 
 final class ClusterPlayer {
     private let trace = ClusterTrace()

@@ -29,7 +29,7 @@ import Membership
 import MemoryShell
 import Protobuf
 import RaftMessages
-import Simulation
+import Simulator
 import Trace
 import Watch
 import Work

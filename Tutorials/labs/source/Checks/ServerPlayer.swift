@@ -4,9 +4,9 @@
 // script goes to MemberPlayer. One command works in both, since it creates a cluster of its own:
 //
 //     chaos SEED REQUESTS     runs the project's fault simulator: crashes, partitions, slow disks, membership changes.
-//                             Sources/Simulation/Simulation/RandomRuns/RandomRun.swift says what it checks
+//                             Sources/Simulation/Simulator/RandomRuns/RandomRun.swift says what it checks
 
-import Simulation
+import Simulator
 
 final class Player {
     private var cluster: ClusterPlayer?

@@ -14,7 +14,7 @@ CHAPTER = "member.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
 BUG = Bug(
-    path="Sources/Member/Member/Maintenance/PageBatches.swift",
+    path="Sources/Member/Maintenance/PageBatches.swift",
     function="issueIfDue",
     correct="let why = reason(shared)\n",
     wrong="""let why = reason(shared)

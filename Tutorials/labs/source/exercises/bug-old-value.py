@@ -14,19 +14,19 @@ CHAPTER = "reads.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "timeline"
 BUG = Bug(
-    path="Sources/Member/Member/SharedState.swift",
+    path="Sources/Member/SharedState.swift",
     function="canSkipReadIndex",
     correct="raft.isOnlyVoter && isLeader",
     wrong="isLeader",
 )
 SPOILERS = {
     BUG.path: ["clusters with a single voter", "The only voter can't be deposed"],
-    "Sources/Member/Member/ConsensusHalf.swift": ["serve reads without asking other members"],
-    "Sources/Member/Member/Requests/Requests.swift": ["the only voter and is fully caught up"],
+    "Sources/Member/ConsensusHalf.swift": ["serve reads without asking other members"],
+    "Sources/Member/Requests/Requests.swift": ["the only voter and is fully caught up"],
 }
 HINTS = [
     "Which messages does n1 send between the request and the response? Compare that with a read on a follower.",
-    "The read never reaches Raft. Follow a range request from Sources/Member/Member/Requests/Requests.swift and look "
+    "The read never reaches Raft. Follow a range request from Sources/Member/Requests/Requests.swift and look "
     "for a shortcut.",
 ]
 PROMISES = """

@@ -20,7 +20,7 @@ from engine.source.edits import Edit, Stub
 CHAPTER = "leases.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
-FILE = "Sources/Member/Member/Leases/LeaseClock.swift"
+FILE = "Sources/Member/Leases/LeaseClock.swift"
 FUNCTIONS = {"renew": Stub(FILE, "return true"), "examine": Stub(FILE, "")}
 HINTS = [
     "`examine` may find that the lease has been renewed in the meantime. If it just returns, will anything ever check "

@@ -21,7 +21,7 @@ import History
 import JavaScript
 import Replay
 import Sandbox
-import Simulation
+import Simulator
 
 /// The current simulation. Nil until a `start` request succeeds.
 private var sandbox: Sandbox?

@@ -19,8 +19,8 @@ import MVCC
 import Member
 import MemberStorage
 import Membership
-import Salvage
-import Simulation
+import Simulator
+import SnapshotRestore
 
 /// A saved snapshot.
 struct Backup {

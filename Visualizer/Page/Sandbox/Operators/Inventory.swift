@@ -15,7 +15,7 @@ import JSON
 import Membership
 import Raft
 import Replay
-import Simulation
+import Simulator
 
 struct Inventory: Equatable {
     /// The contents of a database or a backup.

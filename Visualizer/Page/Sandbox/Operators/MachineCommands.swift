@@ -13,7 +13,7 @@ import Identifiers
 import Member
 import Membership
 import Raft
-import Simulation
+import Simulator
 
 /// The names and peer URLs of the available machines.
 enum Machine {

@@ -15,7 +15,7 @@ import Disk
 import Drawing
 import Files
 import Identifiers
-import Simulation
+import Simulator
 import Trace
 
 extension Visualizer {

@@ -235,7 +235,7 @@ export const keyStories = [
     title: "Leases",
     about: "Keys that expire when their owner dies.",
     chapter: "internals/leases.md",
-    code: "Sources/Member/Member/Leases/LeaseExpiry.swift",
+    code: "Sources/Member/Leases/LeaseExpiry.swift",
     steps: leases,
   },
 ];

@@ -386,7 +386,7 @@ export const operationsStories = [
     title: "Backup and restore",
     about: "What clients and watchers see, and why you need a new token.",
     chapter: "tutorials/06-backup-and-restore.md",
-    code: "Sources/Recovery/Salvage/Restore/SnapshotRestore.swift",
+    code: "Sources/Recovery/SnapshotRestore/SnapshotRestore.swift",
     steps: backupAndRestore,
   },
   {
@@ -394,7 +394,7 @@ export const operationsStories = [
     title: "Losing quorum",
     about: "Forcing a new cluster, and the risks.",
     chapter: "tutorials/07-disaster-recovery.md#lose-two-members-and-quorum-with-them",
-    code: "Sources/Member/Member/Cluster/ForcedCluster.swift",
+    code: "Sources/Member/Cluster/ForcedCluster.swift",
     steps: losingQuorum,
   },
 ];
