@@ -60,6 +60,11 @@ let debuggable = SwiftSetting.unsafeFlags(["-Xfrontend", "-g"], .when(configurat
 /// For code that parses megabytes of text, and would be too slow in the debug build.
 let alwaysOptimized = SwiftSetting.unsafeFlags(["-O"], .when(platforms: [.linux], configuration: .debug))
 
+/// The same, but without a specialized copy of each generic function for each type. `Trace` has over 70 types of event,
+/// and those copies would take most of its compile time.
+let partlyOptimized = SwiftSetting.unsafeFlags(
+    ["-O", "-Xllvm", "-sil-disable-pass=generic-specializer"], .when(platforms: [.linux], configuration: .debug))
+
 /// For code that only runs for milliseconds, where optimizing would just slow down the release build.
 let neverOptimized = SwiftSetting.unsafeFlags(["-Onone"], .when(configuration: .release))
 
@@ -128,7 +133,7 @@ let base: [Target] = [
     module("Sources/Base/Disk", dependencies: ["Bytes"]),
     module(
         "Sources/Base/Trace", dependencies: ["Bytes", "Identifiers", "JSON"],
-        exclude: ["Protos", "Generated/Events.md"], settings: [uncheckedExclusivity]),
+        exclude: ["Protos", "Generated/Events.md"], settings: [partlyOptimized, uncheckedExclusivity]),
 ]
 
 let wire: [Target] = [

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tutorials/quickstart.sh: builds everything, starts a three-member cluster, kills its leader and draws what happened.
+# Tutorials/quickstart.sh: builds the server, starts a three-member cluster, kills its leader and draws what happened.
 #
 #     bash Tutorials/quickstart.sh
 #     bash Tutorials/quickstart.sh --archive FILE      skips the build and uses the binaries in an archive (deploy/archive.sh)
@@ -14,6 +14,7 @@
 #     look     draw the resulting election and one write
 #     timeline draw the whole run
 #     clean    stop the cluster and delete its data, but keep the diagrams
+#     finish   build the two tools that only the tutorials and labs use, `visualizer` and `examiner`
 #
 # The script exits with 0 if every step had the expected result. Otherwise, the last lines of output explain what went wrong.
 # CI also runs it as a test. The release archive includes a copy, which skips the build.
@@ -21,7 +22,7 @@
 # ENVIRONMENT  ETCD_PROGRAMS=DIR   skip the build and use the binaries in this directory
 set -euo pipefail
 export LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive ETCDCTL_API=3
-archive=
+archive= is_built_here=
 case $#${1:-} in
     0) ;;
     2--archive) archive=$(realpath "$2") ;;
@@ -51,6 +52,14 @@ fail() {
     exit 1
 }
 
+# build PRODUCT: builds one binary, along with any others that it runs.
+build() {
+    echo "\$ swift build --product $1"
+    bash Tutorials/scripts/build.sh --product "$1" \
+        || fail 'the build failed. To use a container instead, open this directory in VS Code and choose "Reopen in Container".
+Tutorials/reference/setup.md has the steps.'
+}
+
 # unpack ARCHIVE DIR: verifies the archive against the SHA256SUMS file next to it, if there is one, then unpacks it.
 unpack() {
     local name=${1##*/}
@@ -78,10 +87,8 @@ elif [[ -e Package.swift && -z ${ETCD_PROGRAMS:-} ]]; then
     is_macos || PATH=$PWD/.toolchain/usr/bin:$PATH
     chapter 'build: about three minutes the first time'
     echo "Meanwhile, open $PWD/Visualizer/Pictures/cluster.html in a browser. It runs the same code, and needs no build."
-    echo '$ swift build'
-    bash Tutorials/scripts/build.sh \
-        || fail 'the build failed. To use a container instead, open this directory in VS Code and choose "Reopen in Container".
-Tutorials/reference/setup.md has the steps.'
+    build playground
+    is_built_here=yes
 fi
 programs=$(Tutorials/scripts/programs.sh)
 unset ETCD_PROGRAMS # The server warns about any ETCD_* variable it doesn't recognize.
@@ -143,6 +150,13 @@ done
 # ---- clean ----------------------------------------------------------------------------------------
 chapter 'clean up'
 expect 'removed' playground clean --tag quickstart
+
+# ---- finish ---------------------------------------------------------------------------------------
+if [[ -n $is_built_here ]]; then
+    chapter 'finish: build the other tools that the tutorials use'
+    build visualizer
+    build examiner
+fi
 echo
 echo "No acknowledged write was lost. $(grep 'longest time' "$work/load")"
 echo "The diagrams are timeline.svg, election.svg and write.svg in $diagrams. Open them in a browser."

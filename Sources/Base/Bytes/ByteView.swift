@@ -172,7 +172,16 @@ extension ByteView: Equatable, Comparable, Hashable {
 
     @inlinable
     public func firstIndex(of byte: UInt8) -> Int? {
-        for index in 0..<count where self[index] == byte { return index }
+        // Skip eight bytes at a time until some of them match. XOR turns a matching byte into zero, and subtracting 1
+        // from each byte then sets the top bit of the first zero, which didn't have it before.
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        var start = 0
+        while start + 8 <= count {
+            let word: UInt64 = littleEndian(at: start) ^ (UInt64(byte) &* ones)
+            if (word &- ones) & ~word & (ones << 7) != 0 { break }
+            start += 8
+        }
+        for index in start..<count where self[index] == byte { return index }
         return nil
     }
 
@@ -217,5 +226,8 @@ extension ByteView {
     public var utf8Text: String? { String(validating: array, as: UTF8.self) }
 
     /// Invalid UTF-8 becomes U+FFFD, so use this only in messages for people.
-    public var lossyText: String { String(decoding: array, as: UTF8.self) }
+    public var lossyText: String {
+        // SAFETY: the string copies the buffer during the call.
+        unsafe withUnsafeBytes { bytes in unsafe String(decoding: bytes, as: UTF8.self) }
+    }
 }

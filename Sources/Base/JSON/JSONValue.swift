@@ -74,6 +74,9 @@ package enum JSONValue: Hashable, Sendable {
     /// The last member with this name. Nil if no member has it, or if the value is not an object.
     package subscript(name: String) -> JSONValue? { members?.last { $0.name == name }?.value }
 
+    /// The same for a name that's a literal. Reading a trace looks up millions of those.
+    package subscript(literal name: StaticString) -> JSONValue? { self[name.description] }
+
     /// Nil if the value is not an object.
     package var members: [Member]? {
         if case .object(let members) = self { members } else { nil }
@@ -98,6 +101,13 @@ package enum JSONValue: Hashable, Sendable {
     package func integer<Number: FixedWidthInteger>(_: Number.Type = Number.self) -> Number? {
         if case .number(let text) = self { Number(text) } else { nil }
     }
+
+    // In the debug build, a generic function such as `integer` is only fast when it's called from this module.
+
+    package var unsigned: UInt64? { integer() }
+    package var signed: Int64? { integer() }
+    /// Nil if the value is not a string of hex digits that fits into 64 bits.
+    package var hexadecimal: UInt64? { string.flatMap { UInt64($0, radix: 16) } }
 }
 
 extension JSONWriter {

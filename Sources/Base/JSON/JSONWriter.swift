@@ -18,6 +18,7 @@
 //
 // COST     Only the buffer and the list of open brackets are allocated. A string without escapes takes one pass.
 // SHOWN BY  JSONTests
+// READ NEXT  TextEncoding.swift
 
 package import Bytes
 

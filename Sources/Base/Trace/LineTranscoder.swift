@@ -19,7 +19,7 @@
 // kind of event.
 //
 // COST     measured by `bench: the cost of an event for the member and for the trace thread` in TraceFilesTests.
-// READ NEXT  TextEncoding.swift
+// READ NEXT  TraceLine.swift
 // SHOWN BY  TraceRoundTripTests
 
 package import Bytes

@@ -123,7 +123,7 @@ package struct LineReader {
     /// fails.
     private mutating func readField<Value>(_ name: StaticString?, _ convert: (JSONValue) -> Value?) -> Value? {
         guard badField == nil else { return nil }
-        let json = if let name { object["\(name)"] } else { element }
+        let json = if let name { object[literal: name] } else { element }
         if json == nil, let name, Self.newerFields.contains("\(name)") { return nil }
         guard let json, let value = convert(json) else {
             badField = if let name { "\(name)" } else { "element of a list" }
@@ -140,13 +140,13 @@ package struct LineReader {
 
 extension LineReader: FieldVisiting {
     package mutating func unsigned(_ name: StaticString?, _ value: inout UInt64) {
-        value = readField(name) { $0.integer(UInt64.self) } ?? value
+        value = readField(name) { $0.unsigned } ?? value
     }
     package mutating func signed(_ name: StaticString?, _ value: inout Int64) {
-        value = readField(name) { $0.integer(Int64.self) } ?? value
+        value = readField(name) { $0.signed } ?? value
     }
     package mutating func identifier(_ name: StaticString?, _ value: inout UInt64) {
-        value = readField(name) { $0.string.flatMap { UInt64($0, radix: 16) } } ?? value
+        value = readField(name) { $0.hexadecimal } ?? value
     }
     package mutating func bool(_ name: StaticString?, _ value: inout Bool) {
         value = readField(name) { $0.bool } ?? value

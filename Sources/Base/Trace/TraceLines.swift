@@ -53,8 +53,12 @@ package struct TraceLines: ~Copyable {
             guard let offset = line.find(field) else { continue }
             let event = line.dropFirst(offset + field.count)
             guard !event.isEmpty else { continue }
-            let match = candidates[Int(event[0])].first { event.starts(with: patterns[$0].view) }
-            if let match { onMatch(match, line) }
+
+            // This is a loop rather than `first(where:)`, which is slow in the debug build (`partlyOptimized`).
+            for match in candidates[Int(event[0])] where event.starts(with: patterns[match].view) {
+                onMatch(match, line)
+                break
+            }
         }
     }
 
@@ -73,7 +77,8 @@ package struct TraceLines: ~Copyable {
         while true {
             // Look for the next newline, resuming where the previous search stopped.
             let view = buffer.view
-            while scanned < view.count, view[scanned] != UInt8(ascii: "\n") { scanned += 1 }
+            let unscanned = view.dropFirst(scanned)
+            scanned += unscanned.firstIndex(of: UInt8(ascii: "\n")) ?? unscanned.count
             guard scanned < view.count else {
                 guard view.count <= lineLimitBytes else {
                     buffer.removeAll()

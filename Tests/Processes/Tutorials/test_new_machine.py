@@ -25,11 +25,15 @@ from harness.servers import BUILT, CHECKOUT, work_directory
 pytestmark = [pytest.mark.namespaces, pytest.mark.programs]
 
 RELEASE = "swift-6.3.1-RELEASE"
-#: What the downloaded `swift` does.
+#: What the downloaded `swift` does. Building `playground` includes the binaries that it depends on.
 SWIFT = f"""#!/bin/sh
 case $1 in
     --version) echo 'Swift version 6.3.1 (swift-6.3.1-RELEASE)' ;;
-    build) [ $# = 2 ] || {{ mkdir -p .build && ln -s "{BUILT}" .build/debug; }} ;;
+    build)
+        [ "$2" = --product ] || exit 0
+        mkdir -p .build/debug
+        ln -s "{BUILT}/$3" .build/debug
+        [ "$3" != playground ] || ln -s "{BUILT}/etcd" "{BUILT}/etcdctl" "{BUILT}/etcdutl" .build/debug ;;
 esac
 """
 #: The alternatives that the script must suggest when it can't build on this machine.
@@ -148,7 +152,7 @@ class Machine:
             self.command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.geteuid() == 0 else []
 
     def expect(self, script, status, *texts, **variables):
-        """Runs a script, which must end with this status and print these texts."""
+        """Runs a script, which must end with this status and print these texts. Returns all that it printed."""
         actual, printed = run(
             *self.command,
             "bash",
@@ -159,6 +163,7 @@ class Machine:
             **variables,
         )
         assert (actual, [text for text in texts if text not in printed]) == (status, []), printed
+        return printed
 
 
 def test_an_interrupted_download_is_not_used_and_the_next_attempt_continues_it(site):
@@ -230,4 +235,12 @@ def test_debian_13_gets_the_toolchain_for_debian_12():
 
 
 def test_without_swift_the_first_command_installs_it_and_runs_a_cluster():
-    Machine().expect("quickstart.sh", 0, f"{RELEASE}-debian12.tar.gz", ".build/debug/playground", "export PATH=")
+    machine = Machine()
+    printed = machine.expect(
+        "quickstart.sh", 0, f"{RELEASE}-debian12.tar.gz", ".build/debug/playground", "export PATH="
+    )
+
+    # The cluster only waits for the binaries that it needs, but the tutorials find all six afterward.
+    assert printed[: printed.index("$ playground start")].count("$ swift build") == 1
+    built = sorted(os.listdir(machine.home / ".build/debug"))
+    assert built == ["etcd", "etcdctl", "etcdutl", "examiner", "playground", "visualizer"]

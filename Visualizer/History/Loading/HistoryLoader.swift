@@ -76,7 +76,7 @@ package struct HistoryLoader: ~Copyable {
     package mutating func add(_ record: TraceRecord) {
         var record = record
         let invalidCause = record.causes.first { $0 >= record.sequence }
-        record.causes.removeAll { $0 >= record.sequence }
+        if invalidCause != nil { record.causes.removeAll { $0 >= record.sequence } }
         records.append(record)
 
         if let invalidCause {

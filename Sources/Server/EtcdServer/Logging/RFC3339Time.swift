@@ -6,7 +6,7 @@
 // READ NEXT  LogFile.swift
 
 internal import Files
-internal import Trace
+internal import JSON
 
 /// Converts between text and wall-clock times, which are given in nanoseconds since 1970 in UTC.
 package enum RFC3339Time {

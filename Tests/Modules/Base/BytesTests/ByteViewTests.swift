@@ -20,6 +20,17 @@ struct ByteViewTests {
         if expected == 0 { #expect(a.hashValue == b.hashValue) }
     }
 
+    @Test("a byte is found at any offset, among neighbors that differ in one bit", arguments: [0, 10, 0x80, 0xFF])
+    func findsFirstByte(byte: UInt8) {
+        for count in 0...25 {
+            let others = (0..<count).map { byte ^ (1 << ($0 % 8)) }
+            for offset in 0...count {
+                let bytes = ByteSlice(others.enumerated().map { $0.offset >= offset ? byte : $0.element })
+                #expect(bytes.view.firstIndex(of: byte) == (offset < count ? offset : nil))
+            }
+        }
+    }
+
     @Test("a slice of a slice shares its bytes")
     func nestedSlicesShareBytes() {
         let whole: ByteSlice = "0123456789"

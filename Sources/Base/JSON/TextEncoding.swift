@@ -1,6 +1,6 @@
 // TextEncoding.swift: converts bytes and times to text, and back.
 //
-// JSON has no readable form for arbitrary bytes or for a time, so we define one for each:
+// JSON has no readable form for arbitrary bytes or for a time, so we define one for each. Traces use both:
 //
 //     value                       text                              in a line of JSON
 //     the bytes 66 6f 6f 00 5c    foo\x00\\                         "foo\\x00\\\\"
@@ -10,14 +10,12 @@
 //
 // To convert days since 1970 to a date, we count in eras of 400 years (146,097 days). Years begin in
 // March here, so that the leap day is the last day of a year. Unix time has no leap seconds.
-//
-// READ NEXT  TraceLine.swift
 
-import Bytes
+package import Bytes
 
 /// Converts text to the bytes it represents. Bytes other than printable ASCII are written as `\xNN`, and a backslash is
 /// doubled. Returns nil if the text does not follow these rules.
-func unescape(_ text: String) -> ByteSlice? {
+package func unescape(_ text: String) -> ByteSlice? {
     var bytes: [UInt8] = []
     var rest = Array(text.utf8)[...]
     while let byte = rest.popFirst() {
@@ -40,7 +38,7 @@ func unescape(_ text: String) -> ByteSlice? {
     return ByteSlice(bytes)
 }
 
-let nanosecondsPerSecond: Int64 = 1_000_000_000
+private let nanosecondsPerSecond: Int64 = 1_000_000_000
 private let secondsPerDay: Int64 = 86_400
 private let daysPerEra: Int64 = 146_097
 /// The days from March 1 of year 0 to January 1, 1970.
