@@ -15,7 +15,7 @@
 // To follow a put, read `propose`, `execute` and `logDurable`. Neither puts nor range requests use `confirmLeadership`.
 //
 // IN ETCD    server/etcdserver/raft.go: raftNode, which receives these effects as a Ready struct.
-// READ NEXT  Applying.swift
+// READ NEXT  Raft/Proposals.swift to follow a put into Raft, and Applying.swift once it's committed
 
 import Bytes
 import Containers

@@ -17,7 +17,8 @@
 // To follow a request, start at ServingInputs.swift and Requests.swift, then read these files in order:
 //
 //     put             ProposalBatches.swift, ConsensusHalf.swift, Raft/Proposals.swift, Raft/Replication.swift,
-//                     Applying.swift, StateMachine.swift, MVCC/PutAndDelete.swift. MainLoop/Turn.swift has a timeline
+//                     Raft/Durability.swift, StorageThreads/LogThread.swift, Applying.swift, Apply/StateMachine.swift,
+//                     MVCC/PutAndDelete.swift. MainLoop/Turn.swift has a timeline
 //     range request   LinearizableReads.swift, Raft/Reads.swift, MVCC/Ranges/Range.swift, SlicedReads.swift
 //     watch           Watching.swift, Watch/WatchRequests.swift, Watch/WatchNotify.swift, Watch/WatchCatchUp.swift
 //     lease           LeaseRequests.swift grants it through the Raft log, like a put. Keepalives bypass Requests.swift

@@ -13,7 +13,7 @@
 // Every message in the list is safe to send right away. If Raft defers a message until after an fsync
 // (Raft/Durability.swift), the member keeps it out of the output until then.
 //
-// READ NEXT  TurnOrder.swift
+// READ NEXT  RequestDeadlines.swift
 
 package import Apply
 package import BoltFile

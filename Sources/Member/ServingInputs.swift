@@ -6,7 +6,7 @@
 //
 // Lease keepalives and lease queries are the exception: they go to the lessor (Lessor.swift).
 //
-// READ NEXT  Summary.swift
+// READ NEXT  Requests.swift
 
 import Apply
 package import BoltFile

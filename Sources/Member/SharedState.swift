@@ -6,7 +6,7 @@
 // A component's functions take this struct as an argument, along with any other component they need, so you can tell
 // from a signature what a function can touch.
 //
-// READ NEXT  Requests.swift
+// READ NEXT  ServingInputs.swift
 
 import Apply
 import Auth

@@ -10,7 +10,7 @@
 // work after the last step (Lessor.swift).
 //
 // IN ETCD    most of these steps are goroutines, launched by Start and run in server/etcdserver/server.go.
-// READ NEXT  Job.swift
+// READ NEXT  ConsensusHalf.swift
 
 import Apply
 import Backend

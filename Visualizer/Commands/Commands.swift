@@ -4,9 +4,9 @@
 // one prompt should carry over to the other. So they share this module, which has two directories:
 //
 //     Prompt   the grammar and help of both prompts, the requests that they send, and how they word the results
-//     Draw     the subcommands and options of `draw`, which are also the command line of `visualizer` (DrawTable.swift)
+//     Draw     the subcommands and options of `draw`, which are also the command line of `visualizer`
 //
-// READ NEXT  InputLine.swift
+// READ NEXT  InputLine.swift for the prompts, or DrawGrammar.swift for how a drawing command is parsed
 
 /// The directory that holds every playground, each in a subdirectory named after its `--tag`.
 package func playgroundRoot(environment: [(name: String, value: String)]) -> String {

@@ -26,5 +26,6 @@
 //     Words         the headlines and captions, and the sentences that describe events, messages and requests
 //     Timeline      the overview of a whole run
 //     EventList     one line per event
+//     StorageMap    the contents of a WAL and a database (a module of its own, since only it reads those files)
 //
 // READ NEXT  Diagram.swift

@@ -8,9 +8,10 @@
 //     read          Reads       ReadEpisode       who confirmed the leader, and the result
 //     replication   Logs        RepairEpisode     a Raft log that differed from the leader's, and how it caught up
 //
-// Those types hold what the traces show, and diagrams only present it. Outcomes are as of the end of the traces, and
-// anything that the traces don't show is nil or has its own enum case. An `Episode` is just the entry by which the
-// timeline lists one of them (RunSummary.swift). Health checks, background load and a lock's requests aren't listed.
+// (A log repair is called `replication` on the command line.) Those types hold what the traces show, and diagrams only
+// present it. Outcomes are as of the end of the traces, and anything that the traces don't show is nil or has its own
+// enum case. An `Episode` is just the entry by which the timeline lists one of them (RunSummary.swift). Health checks,
+// background load and a lock's requests aren't listed.
 //
 // READ NEXT  EpisodeStep.swift
 

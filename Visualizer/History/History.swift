@@ -12,8 +12,10 @@
 // Keys/ has the values of the keys over time, Requests/ has what writes and reads share, and Code/ finds the server's
 // function behind a step. To follow one event to its diagram, read these files in order:
 //
-//     a vote    ElectionStages.swift finds it, ElectionEpisode.swift groups it with its cause, and CampaignSteps.swift
-//               makes it a step. In `Drawing`, Captions.swift words it and SequenceLayout.swift places it
+//     a vote    `receiveVoteRequest` in Raft/Elections.swift emits `VoteDecided`, and EventMeaning.swift classifies it.
+//               ElectionStages.swift merges it with the other votes into a stage (a term that only Elections/ uses),
+//               ElectionEpisode.swift groups that with its cause, and CampaignSteps.swift makes the vote a step. In
+//               `Drawing`, Captions.swift words it, SequenceLayout.swift places it and StepText.swift prints it
 //     a put     WriteEvents.swift finds its events, WriteEpisode.swift its outcome, and WriteSteps.swift its steps
 //
 // We can't merge traces by timestamp, because clocks on different machines disagree. The order comes from the messages

@@ -1,6 +1,6 @@
 // StepList.swift: the steps of one episode, and the state of the cluster around them.
 //
-// A diagram of an election, write, read or log repair is drawn from a `StepList`. The neighboring files find the
+// A diagram of an election, write, read or log repair is drawn from a `StepList`. Each subject's directory finds the
 // episode's own steps by following one identifier through the traces: a write's log entry, a read's heartbeat round
 // or an election's term.
 //

@@ -24,7 +24,7 @@
 //     MsgHeartbeatResp      at once    confirms that the follower knows no later term, but acknowledges no entries
 //
 // IN ETCD    raft.go in the raft library: msgsAfterAppend.
-// READ NEXT  Elections.swift
+// READ NEXT  Elections.swift, or StorageThreads/LogThread.swift to follow a put to the disk
 
 import Bytes
 package import Identifiers

@@ -13,7 +13,7 @@
 // is still queued.
 //
 // SHOWN BY   SharedQueueTests, Tests/Processes/Limits/test_client_memory.py
-// READ NEXT  WaitingRequests.swift
+// READ NEXT  Job.swift
 
 /// What the member knows about the connection a request arrived on.
 package struct ClientConnection: Sendable {

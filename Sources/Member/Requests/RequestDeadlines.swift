@@ -19,7 +19,7 @@
 // revision, and overwrites anything another client has written to the key in between. If that matters, use a
 // transaction that only writes if the key is still at the revision you read (compare-and-swap).
 //
-// READ NEXT  MemberOutput.swift
+// READ NEXT  ClientConnection.swift
 
 import Apply
 import EtcdAPI

@@ -21,7 +21,7 @@
 //
 // COST     Adding or finding a request takes a few nanoseconds, and only allocates if the ring buffer has to grow.
 // IN ETCD    pkg/idutil/id.go: Generator.
-// READ NEXT  ClientConnection.swift
+// READ NEXT  WaitingRequests.swift
 
 import Identifiers
 import Work

@@ -21,7 +21,7 @@
 // COST     Adding or removing a request takes a few array accesses, no matter how many are waiting.
 // RULES    Member-W1  A request that leaves the table gets exactly one response, unless it was canceled.
 // IN ETCD    pkg/wait: a map from request numbers to the channels that goroutines wait on.
-// READ NEXT  RequestDeadlines.swift
+// READ NEXT  MemberOutput.swift
 
 import EtcdAPI
 import Trace

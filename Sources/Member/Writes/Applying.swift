@@ -15,7 +15,7 @@
 // a job on a background thread (Job.swift).
 //
 // IN ETCD    server/etcdserver/server.go: apply, applyEntryNormal.
-// READ NEXT  RequestNumbers.swift
+// READ NEXT  Apply/StateMachine.swift to follow a put into the store, and RequestNumbers.swift to find its client
 
 import Apply
 import Auth

@@ -15,7 +15,7 @@
 // Keepalives and lease queries bypass the inbox and go to the lessor. A keepalive can wait longer than the timeout,
 // because the lessor keeps extending its deadline during a job (LeaseCalls.swift).
 //
-// READ NEXT  ServingInputs.swift
+// READ NEXT  Summary.swift
 // SHOWN BY   JobTests
 
 import Containers

@@ -17,7 +17,7 @@
 // To follow a write, skip to `queueEntry` and then `proposePending`, which TurnOrder.swift calls at the end of a turn.
 //
 // IN ETCD    processInternalRaftRequestOnce in server/etcdserver/v3_server.go proposes each request separately.
-// READ NEXT  ConsensusHalf.swift
+// READ NEXT  TurnOrder.swift
 
 import Apply
 import Auth

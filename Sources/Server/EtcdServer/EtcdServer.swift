@@ -26,7 +26,7 @@
 //          EtcdServer-E4  client connections aren't served until the member reports that it's ready.
 // COST     A serializable read needs no task or lock. Its encoded reply is copied once, into the HTTP/2 frame.
 // IN ETCD    server/embed/etcd.go: Etcd.
-// READ NEXT  GRPCServices/Services.swift, where a put enters the server.
+// READ NEXT  GRPCServices/Services.swift. A put enters the server in UnaryService.swift, next to it.
 // SHOWN BY   ProcessTests; Tests/Processes/API (sends the same random calls to this server and to etcd)
 
 internal import EtcdAPI

@@ -1,6 +1,6 @@
 // StateMachine.swift: the replicated state, and the function that applies a committed log entry to it.
 //
-// Start at `apply`, which decodes the entry's command and has `execute` pass it to the part of the state it's about.
+// Start at `apply`, which checks an entry's command and has `execute` pass it to the part of the state that it's about.
 //
 // To add a command, handle it in `execute`, add it to `isSupported`, and declare its RPC in EtcdAPI's `.proto` files.
 //

@@ -132,8 +132,7 @@ struct RulesTests {
             #expect(Self.check(path, "extension A: @unchecked Sendable {}").map(\.rule) == ["A3"])
             #expect(Self.check(path, "nonisolated(unsafe) var a = 1").map(\.rule) == ["A3"])
         }
-        for path in ["Sources/Base/Bytes/A.swift", "Sources/System/TLS/A.swift", "Visualizer/Drawing/Graphviz/A.swift"]
-        {
+        for path in ["Sources/Base/Bytes/A.swift", "Sources/System/TLS/A.swift", "Visualizer/System/Graphviz/A.swift"] {
             #expect(Self.check(path, withSafetyComment).isEmpty)
             #expect(Self.check(path, "// SAFETY:\n" + String(repeating: "// More.\n", count: 20) + plain).isEmpty)
             #expect(Self.check(path, plain).map(\.rule) == ["A3"])

@@ -78,19 +78,19 @@ def test_the_raft_of_this_server_passes():
 @pytest.mark.generated
 def test_the_solution_reaches_the_goals_in_the_pictures():
     directory = python_student("goals")
-    logs = "replication --all"
-    events = "timeline --all --time 0.01-1"
+    # The first 100 ms are an election, which stage 1 has already shown.
+    events = "timeline --all --time 0.1-1"
     # The visualizer's arguments for each stage's diagram.
     diagram_commands = [
         "election",
-        logs,
+        "replication --all",
         "election",
-        logs,
-        logs,
+        "replication --keys a,b",
+        "replication --keys a,b",
         events,
         "election",
         f"{events} --members n1,n2",
-        f"{logs} --members n1,n2",
+        "replication --keys a --members n1,n2",
     ]
     for stage, command in zip(ALL_STAGES, diagram_commands, strict=True):
         # Seed 0 is the stage's goal, its basic scenario.

@@ -213,7 +213,7 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     leader.ask("Put", pb.PutRequest(key=b"size", value=b"SECRET 3"))
     leader.ask("Put", pb.PutRequest(key=b"weight", value=b"SECRET"))
     new = save("new.db")
-    says(explain(old, new), "etcdutl snapshot diff", "two snapshots")
+    says(explain(old, new), "Cannot tell ... etcdutl snapshot diff", "two snapshots")
 
     # Query the live cluster, without and with an alarm.
     endpoints = "--endpoints=" + ",".join(member.address for member in cluster.members)

@@ -158,7 +158,9 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     browser.evaluate("viewer.go(viewer.pane.reader.lastEvent - 60)")
     browser.choose("#speed", "16")
     browser.click("#play")
-    browser.wait_for("viewer.speed === 16 && !viewer.isPlaying && !viewer.pane.filter.nextVisibleEvent(viewer.event, 1)")
+    browser.wait_for(
+        "viewer.speed === 16 && !viewer.isPlaying && !viewer.pane.filter.nextVisibleEvent(viewer.event, 1)"
+    )
 
 
 def test_filters_hide_members_and_kinds_and_searches_find_events(browser):

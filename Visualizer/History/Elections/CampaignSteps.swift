@@ -9,7 +9,7 @@
 // deciding which step a message is drawn with, so that it appears only once, and how important each step is, since a
 // crowded diagram omits the least important ones.
 //
-// READ NEXT  PreVoteSteps.swift
+// READ NEXT  PreVoteSteps.swift, or Captions.swift to see how a diagram words these steps
 
 import Identifiers
 import Trace

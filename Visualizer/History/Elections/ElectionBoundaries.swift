@@ -75,7 +75,7 @@ extension CausalHistory {
         // ...or the episode has concluded with a leader and no faults. A membership change only concludes it if a
         // fault comes next, which keeps a series of changes and transfers together.
         let isFault = disturbance.kind == .fault || disturbance.kind == .cut
-        let hasConcluded = lastStage.kind == .repair || (lastStage.kind == .membershipChange && isFault)
+        let hasConcluded = lastStage.kind == .faultEnded || (lastStage.kind == .membershipChange && isFault)
         return hasConcluded && lastStage.faults.isEmpty && lastStage.after.values.leader != nil
     }
 

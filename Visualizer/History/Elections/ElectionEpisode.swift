@@ -1,6 +1,6 @@
 // ElectionEpisode.swift: a disturbance, how the members reacted, and who ended up as the leader.
 //
-// An election episode is a run of consecutive stages (ElectionStages.swift), for example:
+// An election episode is a sequence of stages (ElectionStages.swift), for example:
 //
 //     n1 crashes -> n2 campaigns -> n3 votes -> n2 is elected -> n1 restarts
 //

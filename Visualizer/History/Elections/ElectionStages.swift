@@ -22,7 +22,7 @@ struct ElectionStage {
         /// Network links were cut.
         case cut
         /// A fault ended, or a member restarted.
-        case repair
+        case faultEnded
         case transfer, membershipChange
         /// A member without a leader asked whether it could win an election.
         case preVote
@@ -48,7 +48,8 @@ struct ElectionStage {
     var lastEvent: Int { events[events.count - 1] }
 }
 
-/// Finds a run's stages in one pass over the changes to its members' states.
+/// Finds a run's stages in one pass over `history.roles`, which has each role change, vote and fault along with its
+/// meaning (EventMeaning.swift).
 struct ElectionStageFinder {
     private let history: CausalHistory
     /// Each member's state before the event that we're looking at.
@@ -98,8 +99,8 @@ struct ElectionStageFinder {
         // the same timestamp and, for a repair, past a returning leader that steps down.
         let skipped = stages.reversed().prefix { stage in
             if stage.kind == kind { return false }
-            if kind == .repair, stage.isStepDown { return true }
-            return (kind == .cut || kind == .repair) && age(of: stage) == 0
+            if kind == .faultEnded, stage.isStepDown { return true }
+            return (kind == .cut || kind == .faultEnded) && age(of: stage) == 0
         }
         guard let index = stages.indices.dropLast(skipped.count).last, stages[index].kind == kind else { return nil }
 
@@ -117,7 +118,7 @@ struct ElectionStageFinder {
         guard let new = interval.replicas[history.member(at: event)] else { return nil }
         let old = replicas[new.member]
         switch interval.meaning {
-        case .recovery: return old?.activity == .down ? .repair : nil
+        case .recovery: return old?.activity == .down ? .faultEnded : nil
         case .elected: return .elected(new.term)
         case .campaign: return .campaign(new.term)
         case .preCampaign: return .preVote
@@ -149,7 +150,7 @@ struct ElectionStageFinder {
         let newFaults = history.faults.filter { $0.begin == event }
         guard let fault = newFaults.first else {
             let endsFault = history.faults.contains { $0.end == event && !history.isStillCut(after: $0) }
-            return endsFault ? .repair : nil
+            return endsFault ? .faultEnded : nil
         }
         if case .link = fault.target { return newFaults.allSatisfy(history.wasAlreadyCut) ? nil : .cut }
 

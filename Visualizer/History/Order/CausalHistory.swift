@@ -1,8 +1,8 @@
 // CausalHistory.swift: the events of a whole cluster, in an order that respects cause and effect.
 //
-// Each member numbers its own events. The clocks of two machines never agree exactly, so sorting all events by time
-// could show a message arriving before it was sent. But some events must have happened before others, whatever
-// the clocks say:
+// Each member numbers its own events, starting over in each boot: one start of its process, which a trace calls an
+// epoch. The clocks of two machines never agree exactly, so sorting all events by time could show a message arriving
+// before it was sent. But some events must have happened before others, whatever the clocks say:
 //
 //     n1, first boot    1 -> 2 -> 3 -> 4          within one boot: by sequence number
 //                            |         \

@@ -1,6 +1,6 @@
 // WriteEventFinder.swift: picks out the events of one write from a member's trace.
 //
-// The builder is fed the member's events in order, and records the ones that belong to the write in a `WriteEvents`.
+// The finder is fed the member's events in order, and records the ones that belong to the write in a `WriteEvents`.
 // Most events don't name a request, so each is recognized by something an earlier one revealed. For example, the
 // proposal gives the index of the log entry, the write-ahead log (WAL) write containing that index gives a ticket
 // number, and the first fsync to reach that ticket makes the entry durable. There are three complications:

@@ -4,7 +4,7 @@
 // state into tables, which only add a row when a value has changed (Table.swift).
 //
 // Traces can be incomplete. One may start in the middle of a run, and a member without a trace is only inferred from
-// the messages it exchanged with others. We mark what we don't know, so the page doesn't present a guess as row.
+// the messages it exchanged with others. We mark what we don't know, so the page doesn't present a guess as fact.
 //
 // READ NEXT  RingRows.swift
 

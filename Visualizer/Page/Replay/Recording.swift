@@ -1,4 +1,4 @@
-// Recording.swift: converts one run of a cluster into the tables that the replay page displays.
+// Recording.swift: converts a cluster's history into the tables that the replay page displays.
 //
 // We go through the run's trace events once, with a `HistoryCursor` that reconstructs each member's state along the
 // way. Several collectors record what each event changed, as table rows that hold for a range of events (Table.swift).
@@ -63,7 +63,7 @@ struct Recording: Sendable {
                 number: number, occurrence: occurrence, member: context.column(of: member),
                 narration: context.narrator.narration(of: occurrence, in: cursor))
 
-            // The page only shows major steps by default. If the user selected keys or a request, those are the events
+            // The page only shows major events by default. If the user selected keys, those are the events
             // about the selection, plus the faults and elections that affect every request.
             if let selection, !selection.isEmpty {
                 let affectsEveryRequest =

@@ -66,7 +66,7 @@ package struct Replay: Sendable {
         }
     }
 
-    /// Splits a recording's steps into chapters. An empty recording still gets one.
+    /// Splits a recording's events into chapters. An empty recording still gets one.
     private static func chapterRanges(of recording: Recording) -> [Range<Int>] {
         stride(from: 0, to: max(1, recording.eventCount), by: chapterLength).map { start in
             start..<min(recording.eventCount, start + chapterLength)

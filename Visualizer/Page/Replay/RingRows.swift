@@ -2,7 +2,7 @@
 //
 // The ring draws the members in a circle with messages traveling between them. Besides their roles and logs
 // (MemberRows.swift), it shows each member's election timer and vote, cut or slow network links, how far the leader
-// has replicated its log to each follower, and a caption. Each of these gets a row table (Table.swift).
+// has replicated its log to each follower, and a caption. Each of these gets a table (Table.swift).
 //
 // SHOWN BY   test_cluster_in_browser.py, which compares each timer with the timeout that ends it
 // READ NEXT  ElectionTimer.swift

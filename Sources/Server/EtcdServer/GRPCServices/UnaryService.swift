@@ -6,7 +6,7 @@
 //
 // KV/RangeStream takes the same path, although its response has several messages (Member/Reads/SlicedReads.swift).
 //
-// READ NEXT  MainLoop/Turn.swift
+// READ NEXT  Member/ServingInputs.swift to follow a put into the member, and MainLoop/Turn.swift for its effects
 
 internal import Bytes
 package import EtcdAPI
@@ -28,7 +28,7 @@ extension EtcdServer {
         let credentials = member.needsCredentials ? authenticator.credentials(of: call) : .none
 
         // The member never sees the call itself. It gets a request ID and returns it with the response, which is how we
-        // find the call again. The request continues in ServingInputs.swift.
+        // find the call again. The request continues in Member/ServingInputs.swift.
         let id = calls.add(call)
         trace.spans?.begin(call, as: id.rawValue)
         var connection = ClientConnection(call.exchange.connection)

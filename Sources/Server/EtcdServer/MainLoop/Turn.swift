@@ -86,7 +86,7 @@ extension EtcdServer: TurnParticipant {
         latencyMonitor.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
         inFlight.removeAll()
 
-        // Hand the collected WAL records to the log thread together, so they share an fsync (LogWriter.swift). The
+        // Hand the collected WAL records to the log thread together, so they share an fsync (Disks.swift). The
         // replies we just queued don't depend on these records, because the member only acknowledges writes that a
         // quorum already has on disk (Member-M2).
         disks.submitLogWrites()

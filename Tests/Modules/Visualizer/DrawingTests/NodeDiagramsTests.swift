@@ -20,7 +20,7 @@ struct NodeDiagramsTests {
         case writeOne, writeThree, writeWatched, writeRefused, writeTxn, writeCompact, writeSlowDisk, writeOverwritten
         case readOne, readSerializable, readBehind, readThree, readFollower, readUnconfirmed, readRefused, readLost
         case readRestarted, readCancelled
-        case keys, keysWatched, keysEarlier, keysExpired, realWrite, realRead, realKeys, realLog
+        case keys, keysWatched, keysEarlier, keysExpired, keysRevoked, realWrite, realRead, realKeys, realLog
 
         var diagram: DiagramKind {
             switch self {
@@ -30,7 +30,7 @@ struct NodeDiagramsTests {
             case .readOne, .readSerializable, .readBehind, .readThree, .readFollower, .readUnconfirmed, .readRefused,
                 .readLost, .readRestarted, .readCancelled, .realRead:
                 .read
-            case .keys, .keysWatched, .keysEarlier, .keysExpired, .realKeys: .mvcc
+            case .keys, .keysWatched, .keysEarlier, .keysExpired, .keysRevoked, .realKeys: .mvcc
             case .realLog: .replication
             }
         }
@@ -72,7 +72,8 @@ struct NodeDiagramsTests {
             case .readUnconfirmed: SampleHistories.unconfirmed()
             case .readCancelled: SampleHistories.unconfirmed(isCancelled: true)
             case .readRefused: SampleHistories.compactedRead()
-            case .keysExpired: SampleHistories.expired()
+            case .keysExpired: SampleHistories.endedLease(isRevoked: false)
+            case .keysRevoked: SampleHistories.endedLease(isRevoked: true)
             case .keysEarlier: SampleHistories.earlier()
             case .readOne, .keys: SampleHistories.keys()
             case .writeWatched, .keysWatched: SampleHistories.watched()

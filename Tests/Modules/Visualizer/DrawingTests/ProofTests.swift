@@ -130,6 +130,7 @@ struct ProofTests {
             "member-started", "revision-written", "watch-events-sent", "watcher-created",
         ],
         .keysExpired: ["member-started", "revision-written", "lease-revoked", "entry-applied"],
+        .keysRevoked: ["member-started", "revision-written", "lease-revoked", "entry-applied", "request-proposed"],
         .keysEarlier: [
             "member-started", "revision-written", "store-restored",
         ],

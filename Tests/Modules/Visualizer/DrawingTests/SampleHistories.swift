@@ -3,6 +3,7 @@
 // Most of them come from fake members (RecordedNode.swift), because the tests need events at exact times.
 
 import Bytes
+import Drawing
 import Foundation
 import History
 import Identifiers
@@ -77,10 +78,17 @@ enum SampleHistories {
         return CausalHistory.of([node])
     }
 
-    /// One member: a lease ends without a request, and deletes its key.
-    static func expired() -> CausalHistory {
+    /// One member: a lease ends and deletes its key. It has expired, unless a client asked to revoke it.
+    static func endedLease(isRevoked: Bool) -> CausalHistory {
         let node = RecordedNode(firstMemberID, name: "n1", clock: .init())
         node.write(.put, [("session", "up")])
+        if isRevoked {
+            var proposal = RequestProposed()
+            proposal.request = node.tracer.emit(
+                RequestReceived(method: .lease, call: 9, key: TraceBytes(), sizeBytes: 2))
+            proposal.id = 1
+            node.tracer.emit(proposal)
+        }
         var deletion = RevisionWritten()
         deletion.key = "session"
         deletion.change = .delete

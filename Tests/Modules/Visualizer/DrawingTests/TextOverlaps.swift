@@ -11,7 +11,7 @@ import Drawing
 import Testing
 
 /// On macOS, Foundation has a type with the same name.
-typealias Point = Diagrams.Point
+typealias Point = Drawing.Point
 
 /// What the text in a diagram covers.
 struct TextOverlaps {

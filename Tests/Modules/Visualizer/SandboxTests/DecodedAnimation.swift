@@ -59,9 +59,9 @@ struct DecodedAnimation {
         for name in ["events", "roles", "cutLinks", "entries", "headlines"] {
             let columns = try #require(encodedTables[name]?["columns"] as? [String])
             let textColumns = try #require(encodedTables[name]?["textColumns"] as? [String])
-            tables[name] = try #require(encodedTables[name]?["rows"] as? [[Any]]).map { row in
+            tables[name] = try #require(encodedTables[name]?["rows"] as? [[Any]]).map { cells in
                 var row = Row()
-                for case (let column, let number as Int) in zip(columns, row) {
+                for case (let column, let number as Int) in zip(columns, cells) {
                     if textColumns.contains(column) { row.texts[column] = texts[number] }
                     row.numbers[column] = number
                 }

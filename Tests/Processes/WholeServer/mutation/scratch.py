@@ -11,7 +11,6 @@ import shutil
 import subprocess
 import sys
 from collections import defaultdict
-from pathlib import Path
 
 from .mutants import CHECKOUT, CORE_LAYERS, module_directory, with_switches
 

@@ -76,7 +76,7 @@ export class EventFilter {
   }
 
   /**
-   * Selects steps by importance. If the user is following a key, it selects every event about that key instead.
+   * Selects events by importance. If the user is following a key, it selects every event about that key instead.
    * @param {ChapterRows} chapter
    */
   #relevantEvents(chapter) {

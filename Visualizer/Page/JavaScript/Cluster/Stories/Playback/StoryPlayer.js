@@ -313,7 +313,7 @@ export class StoryPlayer {
     player.state = "moving";
     player.ring.choose = (selection, node) => {
       showMenu(selection, node, required(player.ring.scene));
-      player.codePane.pick(selection.packet?.message?.startStep);
+      player.codePane.pick(selection.packet?.message?.startEvent);
     };
     if (answer) this.nextButton.focus({ preventScroll: true });
     byID("menu").hidePopover();
