@@ -72,6 +72,9 @@ let neverOptimized = SwiftSetting.unsafeFlags(["-Onone"], .when(configuration: .
 /// request up to 50% slower, so only the debug build keeps them.
 let uncheckedExclusivity = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
 
+/// Most of a rebuild after a small edit is spent linking the binaries, and the toolchain's own linker is quicker.
+let quickLinker = LinkerSetting.unsafeFlags(["-use-ld=lld"], .when(platforms: [.linux], configuration: .debug))
+
 // MARK: Kinds of module
 
 /// Every module is named after its directory.
@@ -89,7 +92,7 @@ func name(of path: String) -> String {
 
 @MainActor func executable(
     _ path: String, dependencies: [Target.Dependency], settings: [SwiftSetting] = [],
-    linkerSettings: [LinkerSetting] = []
+    linkerSettings: [LinkerSetting] = [quickLinker]
 ) -> Target {
     .executableTarget(
         name: name(of: path), dependencies: dependencies, path: path, swiftSettings: commonSettings + settings,
@@ -120,7 +123,7 @@ func systemLibrary(_ path: String, pkgConfig: String, apt: String, yum: String, 
 
 // MARK: The pure layers: no clock, randomness, thread or I/O
 
-let base: [Target] = [
+let pureLayers: [Target] = [
     cModule("Sources/Base/CChecksum"),
     module("Sources/Base/Bytes", dependencies: ["CChecksum"], settings: [alwaysOptimized]),
     module("Sources/Base/Work"),
@@ -134,9 +137,7 @@ let base: [Target] = [
     module(
         "Sources/Base/Trace", dependencies: ["Bytes", "Identifiers", "JSON"],
         exclude: ["Protos", "Generated/Events.md"], settings: [partlyOptimized, uncheckedExclusivity]),
-]
 
-let wire: [Target] = [
     module("Sources/Wire/Protobuf", dependencies: ["Bytes", "Identifiers"], exclude: ["Protos"]),
     module("Sources/Wire/RaftMessages", dependencies: ["Bytes", "Identifiers", "Protobuf"], exclude: ["Protos"]),
     module("Sources/Wire/EtcdAPI", dependencies: ["Bytes", "Identifiers", "JSON", "Protobuf"], exclude: ["Protos"]),
@@ -144,16 +145,12 @@ let wire: [Target] = [
         "Sources/Wire/Kubernetes",
         dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Protobuf", "Trace"],
         exclude: ["list-types"]),
-]
 
-let consensus: [Target] = [
     module(
         "Sources/Consensus/Raft",
         dependencies: ["Bytes", "Containers", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Trace"],
-        settings: [debuggable])
-]
+        settings: [debuggable]),
 
-let storage: [Target] = [
     module("Sources/Storage/BoltFile", dependencies: ["Bytes", "Containers", "Work"], settings: [debuggable]),
     module(
         "Sources/Storage/Backend",
@@ -167,9 +164,7 @@ let storage: [Target] = [
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Disk", "Identifiers", "Protobuf", "Raft", "RaftMessages", "WriteAheadLog",
         ], settings: [debuggable]),
-]
 
-let stateMachine: [Target] = [
     module(
         "Sources/StateMachine/MVCC",
         dependencies: [
@@ -194,18 +189,14 @@ let stateMachine: [Target] = [
             "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Membership",
             "Protobuf", "RaftMessages", "Trace", "Work",
         ], settings: [debuggable]),
-]
 
-let member: [Target] = [
     module(
         "Sources/Member",
         dependencies: [
             "Apply", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC",
             "Membership", "Protobuf", "Raft", "RaftMessages", "Trace", "Watch", "Work",
-        ], settings: [debuggable])
-]
+        ], settings: [debuggable]),
 
-let simulation: [Target] = [
     module(
         "Sources/Simulation/Simulator",
         dependencies: [
@@ -228,9 +219,7 @@ let simulation: [Target] = [
             "Apply", "Backend", "Bytes", "EtcdAPI", "Identifiers", "Member", "Membership", "MemoryShell", "Protobuf",
             "Raft", "RaftMessages", "RandomGenerator", "Simulator", "Trace", "Watch",
         ]),
-]
 
-let recovery: [Target] = [
     module(
         "Sources/Recovery/SnapshotRestore",
         dependencies: [
@@ -247,16 +236,14 @@ let recovery: [Target] = [
 
 // MARK: The shell: the layers that connect the pure ones to the operating system
 
-let system: [Target] = [
+let shell: [Target] = [
     module("Sources/System/SystemLibc"),
     cModule("Sources/System/CFiles"),
     systemLibrary(
-        "Sources/System/COpenSSL", pkgConfig: "openssl",
-        apt: "libssl-dev", yum: "openssl-devel", brew: "openssl@3"),
+        "Sources/System/COpenSSL", pkgConfig: "openssl", apt: "libssl-dev", yum: "openssl-devel", brew: "openssl@3"),
     systemLibrary("Sources/System/CZlib", pkgConfig: "zlib", apt: "zlib1g-dev", yum: "zlib-devel"),
     systemLibrary(
-        "Sources/System/CYAML", pkgConfig: "yaml-0.1",
-        apt: "libyaml-dev", yum: "libyaml-devel", brew: "libyaml"),
+        "Sources/System/CYAML", pkgConfig: "yaml-0.1", apt: "libyaml-dev", yum: "libyaml-devel", brew: "libyaml"),
     systemLibrary(
         "Sources/System/CBcrypt", pkgConfig: "libxcrypt",
         apt: "libcrypt-dev", yum: "libxcrypt-devel", brew: "libxcrypt"),
@@ -266,8 +253,7 @@ let system: [Target] = [
         "Sources/System/CNGHTTP2", pkgConfig: "libnghttp2",
         apt: "libnghttp2-dev", yum: "libnghttp2-devel", brew: "libnghttp2"),
     systemLibrary(
-        "Sources/System/CAES", pkgConfig: "libcrypto",
-        apt: "libssl-dev", yum: "openssl-devel", brew: "openssl@3"),
+        "Sources/System/CAES", pkgConfig: "libcrypto", apt: "libssl-dev", yum: "openssl-devel", brew: "openssl@3"),
     module(
         "Sources/System/Files", dependencies: ["Bytes", "CFiles", "Disk", "SystemLibc"],
         settings: [uncheckedExclusivity]),
@@ -285,9 +271,7 @@ let system: [Target] = [
     module(
         "Sources/System/TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "SystemLibc", "Trace"],
         settings: [uncheckedExclusivity]),
-]
 
-let net: [Target] = [
     module(
         "Sources/Net/HTTP", dependencies: ["Bytes", "Containers", "EventLoop", "HTTP2Session", "TLS", "Work"],
         settings: [uncheckedExclusivity]),
@@ -305,9 +289,7 @@ let net: [Target] = [
         "Sources/Net/OpenTelemetry",
         dependencies: ["Bytes", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "Trace"],
         settings: [uncheckedExclusivity]),
-]
 
-let client: [Target] = [
     module(
         "Sources/Client/EtcdCaller",
         dependencies: [
@@ -318,9 +300,7 @@ let client: [Target] = [
         dependencies: [
             "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "Protobuf", "TLS",
         ]),
-]
 
-let server: [Target] = [
     module(
         "Sources/Server/StorageThreads",
         dependencies: ["BoltFile", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"]),
@@ -338,9 +318,7 @@ let server: [Target] = [
             "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles",
             "Watch", "Work",
         ], settings: [uncheckedExclusivity]),
-]
 
-let commands: [Target] = [
     module(
         "Sources/Commands/CommandTree",
         dependencies: [
@@ -354,9 +332,7 @@ let commands: [Target] = [
             "Identifiers", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft",
             "RaftMessages", "Salvage", "SnapshotRestore", "TLS", "Trace", "Work", "WriteAheadLog",
         ], settings: [neverOptimized]),
-]
 
-let compatibility: [Target] = [
     module(
         "Sources/Compatibility/V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"]),
     module(
@@ -593,10 +569,7 @@ let testPrograms: [Target] = [
 
 // MARK: The package
 
-let layers = [
-    base, wire, consensus, storage, stateMachine, member, simulation, recovery, system, net, client, server, commands,
-    compatibility, visualizer, tools, tests,
-]
+let layers = [pureLayers, shell, visualizer, tools, tests]
 var targets = layers.flatMap { $0 }
 
 // Only contributors need these, so users shouldn't have to wait for them to compile. Tests/run.sh sets the variable.
