@@ -12,7 +12,7 @@
 // 4, the old file may reappear. The tests of the simulated disk leave out each of these two steps and check that this
 // happens.
 //
-// READ NEXT  SimulatedDisk.swift in module Simulation, or FileSystem.swift in module Files.
+// READ NEXT  SimulatedDisk.swift in module Simulator, or FileSystem.swift in module Files.
 
 package import Bytes
 

@@ -39,8 +39,8 @@ extension Command {
             if changes.isEmpty { output.line("The keys are the same.") }
             if let divergence {
                 output.line(
-                    "Their histories diverge at revision \(divergence), so either they come from different clusters "
-                        + "or one was restored.")
+                    "Their histories diverge at revision \(divergence), so they come from different clusters, "
+                        + "or one was restored or is corrupt.")
             }
         }
     }
@@ -82,18 +82,19 @@ extension SavedDatabase {
         var ours = try RevisionCursor(of: ourBackend, from: KeyRevision(main: .zero, sub: 0))
         var theirs = try RevisionCursor(of: theirBackend, from: KeyRevision(main: .zero, sub: 0))
 
-        // A change that only one file has proves nothing, since the other may have compacted it away.
-        while ours.isValid, theirs.isValid {
-            if ours.stored.revision < theirs.stored.revision {
-                try ours.next()
-            } else if theirs.stored.revision < ours.stored.revision {
-                try theirs.next()
-            } else if try ours.hasSameChange(as: theirs) {
-                try ours.next()
-                try theirs.next()
-            } else {
-                return ours.stored.revision.main
-            }
+        // If only one file has a change, the other may have compacted it away or may be older. Between those two
+        // limits, though, each file has every change.
+        let compacted = try max(Store.storedCompaction(in: ourBackend), Store.storedCompaction(in: theirBackend))
+        let newest = try min(Store.storedRevision(in: ourBackend), Store.storedRevision(in: theirBackend))
+
+        // Merge the two histories, visiting each position that either of them has.
+        while let position = [ours.position, theirs.position].compactMap(\.self).min(), position.main <= newest {
+            let isInBoth = ours.position == theirs.position
+            if isInBoth, try !ours.hasSameChange(as: theirs) { return position.main }
+            if !isInBoth, position.main > compacted { return position.main }
+
+            if ours.position == position { try ours.next() }
+            if theirs.position == position { try theirs.next() }
         }
         return nil
     }
@@ -119,6 +120,9 @@ extension SavedDatabase {
 }
 
 extension RevisionCursor {
+    /// Nil once the cursor has passed the last change.
+    fileprivate var position: KeyRevision? { isValid ? stored.revision : nil }
+
     fileprivate func hasSameChange(as other: RevisionCursor) throws -> Bool {
         let ours = try keyValue()
         let theirs = try other.keyValue()

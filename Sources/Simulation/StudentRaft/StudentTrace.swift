@@ -53,10 +53,12 @@ package final class StudentTrace {
     /// The trace as newline-delimited JSON.
     package func lines() -> ByteBuffer { LineTranscoder.lines(records) }
 
-    /// When an event happened, given its position in the trace. A position beyond the end stands for the last event.
-    package func milliseconds(atEvent position: Int) -> Int64 {
-        let record = records.prefix(position + 1).last
-        return (record?.time?.wall ?? 0) / Self.nanosecondsPerMillisecond
+    /// When an event happened, given its position in the trace. Nil if the trace has no later events than that.
+    package func milliseconds(atEvent position: Int) -> Int64? {
+        guard position < records.count, let time = records[position].time, time != records.last?.time else {
+            return nil
+        }
+        return time.wall / Self.nanosecondsPerMillisecond
     }
 
     func advanceClock() { milliseconds += Self.millisecondsPerInput }

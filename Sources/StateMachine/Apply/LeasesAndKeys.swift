@@ -1,6 +1,6 @@
 // LeasesAndKeys.swift: commands that involve both leases and keys.
 //
-// When a lease is revoked, the keys attached to it have to be deleted. The Leases module knows which keys those are,
+// When a lease is revoked, the keys attached to it have to be deleted. Leases.swift knows which keys those are,
 // but only the store can delete them, and neither depends on the other. This file connects the two, identifying each
 // key by its row (its slot in the store's key index):
 //

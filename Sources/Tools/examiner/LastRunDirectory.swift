@@ -44,8 +44,8 @@ struct LastRunDirectory {
 
             Examiner.printLine("")
             try runVisualizer(title: title, timelineOptions: timelineOptions(for: run, trace))
-            if run.violation?.isLivenessFailure == true {
-                Examiner.printLine("This timeline ends soon after the cluster got stuck. The replay has the whole run.")
+            if timelineEnd(for: run, trace) != nil {
+                Examiner.printLine("This timeline only shows the start of the run. The replay has all of it.")
             }
             if let event = trace.violationEventNumber { try makeReplayOpen(at: event) }
             Examiner.printLine(
@@ -64,13 +64,17 @@ struct LastRunDirectory {
 
     /// The visualizer options that choose how much of the timeline to print.
     private func timelineOptions(for run: StudentCluster, _ trace: StudentTrace) -> [String] {
-        // A cluster that's stuck repeats the same events for hundreds of lines, so print only the first ones.
-        if run.violation?.isLivenessFailure == true {
-            let stallStart = max(Self.eventsPerStep * run.stepCount, trace.eventsBeforeProgressCheck)
-            let end = trace.milliseconds(atEvent: stallStart + Self.eventsAfterStall)
-            return ["--time", "0-" + seconds(fromMilliseconds: end)]
-        }
-        return run.transcript.count < Self.shortRunInputs ? ["--all"] : []
+        if let end = timelineEnd(for: run, trace) { return ["--time", "0-" + seconds(fromMilliseconds: end)] }
+        let isShort = run.transcript.count < Self.shortRunInputs && run.violation?.isLivenessFailure != true
+        return isShort ? ["--all"] : []
+    }
+
+    /// A cluster that's stuck repeats the same events for hundreds of lines, so we only print the first ones. Returns
+    /// the time of the last of those in milliseconds, or nil if we print the whole run.
+    private func timelineEnd(for run: StudentCluster, _ trace: StudentTrace) -> Int64? {
+        guard run.violation?.isLivenessFailure == true else { return nil }
+        let stallStart = max(Self.eventsPerStep * run.stepCount, trace.eventsBeforeProgressCheck)
+        return trace.milliseconds(atEvent: stallStart + Self.eventsAfterStall)
     }
 
     /// Formats a time the way `--time` takes it, such as "1.050".

@@ -17,7 +17,7 @@ final class StudentProcesses {
     private let script: String
     /// How long to wait for each answer.
     private let timeoutSeconds: Int
-    /// The running processes, by the number that the Course module uses for them.
+    /// The running processes, by the number that the StudentRaft module uses for them.
     private var running: [Int: PipedProcess] = [:]
 
     init(script: String, timeoutSeconds: Int) {

@@ -3,8 +3,8 @@
 // Students can write their Raft in any language, because the examiner runs it in child processes and talks to it one
 // line at a time over standard input and output.
 //
-// The test scenarios and the rules they check are in the Course module, which does no I/O. This tool supplies the rest:
-// it starts the student's processes (StudentProcesses.swift), reports the first rule that's broken, and runs the
+// The test scenarios and the rules they check are in the StudentRaft module, which does no I/O. This tool supplies the
+// rest: it starts the student's processes (StudentProcesses.swift), reports the first rule that's broken, and runs the
 // visualizer to draw the failing run (LastRunDirectory.swift).
 //
 // READ NEXT  StudentRaft.swift

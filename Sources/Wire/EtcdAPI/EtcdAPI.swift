@@ -5,7 +5,7 @@
 // them. For example, a put arrives over gRPC or as JSON, and is then wrapped in a log entry to be replicated:
 //
 //     client --gRPC-------> PutRequest --> InternalRaftRequest --> log entry --> every member applies it
-//     client --JSON/HTTP--> GatewayJSON --^                                      (module StateMachine)
+//     client --JSON/HTTP--> GatewayJSON --^                                      (module Apply)
 //
 // The `.proto` files document every message and field:
 //

@@ -362,3 +362,15 @@ def test_a_diff_says_when_two_histories_diverge():
     for old, new in (backup, later), (later, backup), (backup, fork):
         assert "diverge" not in must("ours", "snapshot", "diff", old.path, new.path)
     assert f"diverge at revision {revision}," in must("ours", "snapshot", "diff", later.path, fork.path)
+
+
+def test_a_diff_finds_a_revision_that_has_more_changes_in_one_history():
+    backups = []
+    for range_end in b"", b"c":
+        server = Server("ours").start()
+        for key in b"a", b"b":
+            ask(server, "Put", key=key)
+        revision = ask(server, "DeleteRange", key=b"a", range_end=range_end).header.revision
+        backups.append(save(server).path)
+    for old, new in backups, reversed(backups):
+        assert f"diverge at revision {revision}," in must("ours", "snapshot", "diff", old, new)

@@ -163,15 +163,20 @@ def keys(browser, path, where):
 
 
 def request(browser, *source):
-    """Compares the request on the page with the `write` or `read` diagram.
+    """Compares a request on the page with the `write` or `read` diagram.
 
-    `source` is the part of the command line before the diagram's name.
+    `source` is the part of the command line before the diagram's name. A diagram shows a member's latest request for a
+    key, so we first go to the latest one that's like the current request.
     """
-    command, number, member = re.match(
-        r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")
-    ).groups()
-    diagram = "read" if command.startswith("get") else "write"
-    text = printed(*source, diagram, "--details", "--request", number, "--members", member, "--width", 200)
+    heading = r"(\S+) (\S+).* · request (\d+) of (\S+)"
+    verb, key, _, member = re.match(heading, browser.text(".request .heading .note")).groups()
+    browser.evaluate(f"""viewer.go(viewer.pane.chapter.tables.requests.findLast((request) =>
+        request.command.startsWith("{verb} ") && request.key === "{key}" &&
+        viewer.pane.recording.members[request.member] === "{member}").startEvent)""")
+    number = re.match(heading, browser.text(".request .heading .note"))[3]
+    diagram = "read" if verb == "get" else "write"
+    text = printed(*source, diagram, "--details", "--keys", key, "--members", member, "--width", 200)
+    assert f"request {number} on" in text, "the diagram shows another request"
     table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]
     expected = [re.match(r"(.*?) +([\d.]+ \S?s)\b", line).groups() for line in table.splitlines()]
     cells = browser.texts(".request .phase td:not(.bar-cell)")

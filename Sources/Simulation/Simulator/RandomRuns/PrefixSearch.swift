@@ -7,7 +7,7 @@
 //     randomly        half of the random runs start with a saved prefix, and the rest start from scratch
 //     exhaustively    try every sequence of a few more steps, shortest first, like the DSLabs model checker
 //
-// The Disasters and Course modules use this. They define what a step is, and decide which prefixes to save.
+// The Disasters and StudentRaft modules use this. They define what a step is, and decide which prefixes to save.
 //
 // READ NEXT  Shrinker.swift
 

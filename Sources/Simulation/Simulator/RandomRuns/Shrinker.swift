@@ -7,7 +7,7 @@
 //     chunks    consecutive steps, first many and then fewer: a whole election, or a message and its reply
 //     pairs     any two steps, such as a put and, much later, the message that replicates it
 //
-// The Disasters and Course modules use this, and add simplifications that depend on what their steps mean.
+// The Disasters and StudentRaft modules use this, and add simplifications that depend on what their steps mean.
 //
 // SHOWN BY  ShrinkerTests
 

@@ -104,7 +104,8 @@ def tests_for(mutant, baselines):
 
     Those of its own module get a head start, since they're the likeliest to fail.
     """
-    own_tests = "StorageThreadsTests" if mutant.module == "MemberStorage" else f"{mutant.module}Tests"
+    other_names = {"MemberStorage": "StorageThreadsTests", "Apply": "StateMachineTests"}
+    own_tests = other_names.get(mutant.module, f"{mutant.module}Tests")
 
     def cost(baseline):
         is_own = module_of(baseline.test) == own_tests
