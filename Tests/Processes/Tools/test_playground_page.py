@@ -579,4 +579,8 @@ def test_the_code_is_only_fetched_once_it_is_open_and_follows_a_write(browser, c
     browser.click("#sandbox .show-code")
     browser.enter("put a 1")
     browser.expect("#code ol", "receives the request: put a")
-    browser.expect("#code h3", "ServingHalf.acknowledge")
+    browser.expect("#code ol", "acknowledge")
+
+    # The pane shows the newest event. That's usually the reply, but the slower follower can get the entry after it.
+    browser.wait_for("""document.querySelector("#code h3").textContent
+        .includes(document.querySelector("#code ol li:last-child code").textContent)""")

@@ -23,8 +23,9 @@ SETTLED = "['ready', 'failed'].includes(document.body?.dataset.state)"
 #: Holds unless the story's current step has a `site` that no event so far leads to.
 IS_SITE_REACHED = """(({ story, stepIndex, stepResult: { animation, end } }) => {
     const name = story.steps[stepIndex].site;
+    if (!name) return true;
     const events = animation.chapter.events.filter((event) => event.number <= animation.eventAt(end));
-    return !name || events.some((event) => event.site === name);
+    return events.some((event) => event.site === name);
 })(site.storyPlayer)"""
 
 
